@@ -78,7 +78,7 @@ export class NodeRecords {
     if (record === 'failed-starts') return this.#own[record]();
     if (record === 'history') {
       const { events, ...rest } = this.#own.history();
-      return { ...rest, events: fitting(events.toReversed()).reverse() };
+      return { ...rest, events: fitting([...events].reverse()).reverse() };
     }
     const report = this.#own.resets();
     return { ...report, resets: fitting(report.resets) };

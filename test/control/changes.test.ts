@@ -276,7 +276,7 @@ t.test('a migration can be cancelled', async (t) => {
   const cancel = () => planCancel(cluster.context, '100');
   const moveTo = (state: 'migrate' | 'relocate', targetId: number) =>
     cluster.apply(serviceState(cluster.state, 'vm:100', state, 1, targetId));
-  t.throws(cancel, { code: 'HF_CONFLICT', message: 'vm:100 is not moving, so there is nothing to cancel' });
+  t.match(cancel(), { unchanged: true });
   moveTo('migrate', 2);
   const command = { type: 'resource-move', sid: 'vm:100', kind: 'migrate', nodeId: 1 };
   t.match(cancel(), { command, subject: 'vm:100', warnings: [] });
@@ -447,7 +447,7 @@ t.test('a rule is checked before it is accepted', async (t) => {
   const empty = planRuleAdd(cluster.context, { id: 'x', type: 'node-affinity', resources: ['vm:1'] });
   await t.rejects(cluster.warningsOf(empty), { code: 'HF_CONFLICT', message: /names no node/ });
   const cases: readonly (readonly [() => unknown, string, RegExp])[] = [
-    [() => planRuleAdd(cluster.context, together), 'HF_EXISTS', /already exists/],
+    [() => planRuleAdd(cluster.context, { ...together, comment: 'other' }), 'HF_EXISTS', /already exists/],
     [() => planRuleAdd(cluster.context, { id: 'x', type: 'resource-affinity' }), 'HF_ARGUMENT', /needs --affinity/],
     [
       () => planRuleSet(cluster.context, 'pair', { strict: true, unset: [] }),
@@ -514,12 +514,10 @@ t.test(
   },
 );
 
-t.test('maintenance and confirm-off are refused where they change nothing', async (t) => {
+t.test('maintenance begins, and confirm-off is only for a lost node', async (t) => {
   const cluster = new Cluster();
-  await t.rejects(planMaintenance(cluster.context, 'node2', false), { code: 'HF_EXISTS' });
   cluster.apply((await planMaintenance(cluster.context, 'node2', true)).command);
   t.equal(cluster.state.nodes[2]?.maintenance, true);
-  await t.rejects(planMaintenance(cluster.context, 'node2', true), { code: 'HF_EXISTS' });
   t.throws(() => planConfirmOff(cluster.context, 'node3'), { code: 'HF_CONFLICT', message: /node3 is online/ });
   cluster.apply({ type: 'node-state', nodeId: 3, state: 'unknown' });
   cluster.living.add(3);
@@ -531,7 +529,7 @@ t.test('maintenance and confirm-off are refused where they change nothing', asyn
   const { command } = planConfirmOff(cluster.context, 'node3');
   t.same(command, { type: 'node-fenced', nodeId: 3, bootId: 'b3', proof: 'operator' });
   cluster.apply(command);
-  t.throws(() => planConfirmOff(cluster.context, 'node3'), { code: 'HF_EXISTS' });
+  t.match(planConfirmOff(cluster.context, 'node3'), { unchanged: true });
 });
 
 t.test('groups and rules can name a node whatever its name is', async (t) => {

@@ -243,9 +243,8 @@ t.test('a retry starts a resource in error immediately, and keeps its requested 
   driver.startFailure = null;
   await change({ path: '/v1/resources/{sid}/retry', name: 'web', body: {} });
   t.match(service(), { state: 'started', requested: 'started', running: true });
-  await t.rejects(control.changes.mutate({ path: '/v1/resources/{sid}/retry', name: 'web', body: {} }), {
-    code: 'HF_CONFLICT',
-    message: 'ocf:web is not in error, so there is nothing to retry: its state is started',
+  t.match(await control.changes.mutate({ path: '/v1/resources/{sid}/retry', name: 'web', body: {} }), {
+    unchanged: true,
   });
 });
 
@@ -318,7 +317,7 @@ t.test('a preview changes nothing, and is refused like the change itself', async
   await change(add('ocf:web'));
   const before = JSON.stringify(running.node.log.committed);
   t.same(await control.changes.preview(remove('web:')).catch((error: HoldfastError) => error.code), 'HF_NOT_FOUND');
-  await t.rejects(control.changes.preview(add('ocf:web')), { code: 'HF_EXISTS' }, 'by the committed state');
+  t.match(await control.changes.preview(add('ocf:web')), { unchanged: true }, 'by the committed state');
   t.match(await control.changes.preview(set('ocf:web', { parameters: { x: '1' } })), { interrupted: ['ocf:web'] });
   t.match(await control.changes.preview({ path: '/v1/resources/{sid}/stop', name: 'web', body: {} }), {
     before: { 'ocf:web': { node: 'node1', state: 'started' } },
@@ -459,10 +458,16 @@ t.test('a rehearsal tries each change after those before it, and changes nothing
   t.match(await control.changes.rehearse([...steps, rule('r3', 'positive', ['ocf:a'])]), {
     refusal: { code: 'HF_CONFLICT', message: /^rule r3: a resource-affinity rule needs two existing resources/ },
   });
-  t.match(await control.changes.rehearse([add('ocf:a'), add('ocf:a')]), {
-    warnings: [[]],
-    refusal: { code: 'HF_EXISTS' },
-  });
+  t.match(
+    await control.changes.rehearse([
+      add('ocf:a'),
+      parseMutation('/v1/resources', '', { sid: 'ocf:a', agent, comment: 'other' }),
+    ]),
+    {
+      warnings: [[]],
+      refusal: { code: 'HF_EXISTS' },
+    },
+  );
   t.equal(JSON.stringify(running.node.log.committed), before);
 });
 

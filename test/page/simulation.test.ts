@@ -215,7 +215,7 @@ t.test('changes are applied as a real agent would, and refused with its messages
   const added = simulation.view();
   t.match(added.services.at(-1), { sid: 'vm:200', runsOn: 'node2' });
   t.match(added.rules, [{ rule: { id: 'r1', ...rule }, dropped: null }]);
-  await t.rejects(simulation.change({ path: '/v1/resources', name: '', body: { sid: 'vm:200' } }), {
+  await t.rejects(simulation.change({ path: '/v1/resources', name: '', body: { sid: 'vm:200', comment: 'other' } }), {
     code: 'HF_EXISTS',
   });
   const twoNames = simulation.change({ path: '/v1/resources', name: '', body: { sid: 'vm:201 vm:202' } });

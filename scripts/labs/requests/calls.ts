@@ -151,7 +151,19 @@ function bulkCalls(size: number): Call[] {
 const commands: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
     [
-      ...['status', 'incidents', 'decisions', 'tasks', 'config', 'timing', 'guests', 'groupconfig', 'export'],
+      ...[
+        'status',
+        'incidents',
+        'decisions',
+        'tasks',
+        'health',
+        'failed-starts',
+        'config',
+        'timing',
+        'guests',
+        'groupconfig',
+        'export',
+      ],
       ...['rules list', 'rules config', 'fence list', 'fence check', 'disk list', 'notify list', 'notify test'],
       ...['upgrade status', 'options', 'mute', 'why'],
     ].map((name) => [name, '']),
@@ -203,7 +215,18 @@ const commands: Readonly<Record<string, string>> = {
 /** The commands that are not run, with their subcommands, by the reason. */
 const skipped: Readonly<Record<string, readonly string[]>> = {
   'it works on the host or its devices': [
-    ...['doctor', 'report', 'store', 'watchdog', 'proxmox', 'shutdown', 'disk prepare', 'fence scan', 'fence validate'],
+    ...[
+      'doctor',
+      'report',
+      'store',
+      'watchdog',
+      'sign-off',
+      'proxmox',
+      'shutdown',
+      'disk prepare',
+      'fence scan',
+      'fence validate',
+    ],
     ...['create', 'add', 'join', 'remove', 'status', 'rename'].map((name) => `cluster ${name}`),
     ...['set-address', 'add-link', 'rotate-key', 'sync', 'inspect', 'install'].map((name) => `cluster ${name}`),
   ],

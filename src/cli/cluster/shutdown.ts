@@ -40,7 +40,7 @@ export async function shutDownCluster(
 
 export async function startCluster(nodeWaitS: number | undefined, options: ClusterOptions): Promise<ExitCode> {
   const done = (): string => "the cluster is starting: 'holdfast status' shows the progress";
-  const unchanged = (): string => 'the cluster is not shut down: nothing was changed';
+  const unchanged = (): string => 'the cluster is not shut down, or is starting already: nothing was changed';
   const wanted: Change = {
     path: '/v1/cluster/start',
     body: nodeWaitS === undefined ? {} : { nodeWaitS },
@@ -49,7 +49,10 @@ export async function startCluster(nodeWaitS: number | undefined, options: Clust
   };
   try {
     if (options.dryRun || !options.waits) return await change(wanted, options);
-    await request(wanted, 'the cluster is starting', options, true);
+    const isUnchanged = await request(wanted, 'the cluster is starting', options, true);
+    const status = isUnchanged ? await new AgentClient(options.socket).get('/v1/cluster/shutdown') : null;
+    if (status !== null && status.phase !== 'starting')
+      return await report({ ...status, isInterrupted: false }, null, unchanged(), options);
   } catch (error) {
     // It may have started by itself, or on the request of another node's boot script.
     if (!(error instanceof HoldfastError) || error.code !== 'HF_EXISTS') throw error;
@@ -87,10 +90,12 @@ async function confirm(wanted: Change, settings: ShutdownSettings, options: Chan
   await requireYes(`This stops ${stops}; ${afterwards(settings)}. Shut down the cluster?`);
 }
 
-async function request(wanted: Change, what: string, options: ChangeOptions, showsWarnings: boolean): Promise<void> {
+/** Resolves with true if the cluster was already as requested. */
+async function request(wanted: Change, what: string, options: ChangeOptions, showsWarnings: boolean): Promise<boolean> {
   const { warnings, unchanged } = await commit(wanted, options);
   if (showsWarnings) for (const warning of warnings) warn(warning);
   if (!options.json && !unchanged) await printLines([`${what}: Ctrl-C ends only the wait`]);
+  return unchanged === true;
 }
 
 type Last = ShutdownStatus & { readonly isInterrupted: boolean };

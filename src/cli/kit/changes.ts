@@ -3,6 +3,7 @@
 import type { Acts, ChangeAnswer } from '../../api/answers.js';
 import { HoldfastError } from '../../core/errors.js';
 import { type Goal, goalsOf, type Outcome } from '../../status/verdicts/wait.js';
+import { refuseRepeatedAddition } from '../proxmox/ha-manager.js';
 import { AgentClient, type Change, type CommonOptions } from './agent-client.js';
 import { printAnswer, printLines } from './answers.js';
 import { awaitOutcomes, conclude } from './outcomes.js';
@@ -28,6 +29,7 @@ export async function change(wanted: Change, options: ChangeOptions): Promise<Ex
   }
   const others = await alsoAwaited(wanted, options);
   const answer = await made(wanted, options);
+  if (options.asHaManager) refuseRepeatedAddition(wanted.path, answer);
   if (!json) await printChange(answer, wanted);
   const outcomes = await outcomesOf([{ change: wanted, answer }], options, others);
   if (json) await printJson({ ...answer, ...(outcomes && { outcomes }) });

@@ -3,6 +3,7 @@
  * applies to `holdfast`.
  */
 
+import type { ChangeAnswer } from '../../api/answers.js';
 import type { ShownResource } from '../../control/control.js';
 import { HoldfastError } from '../../core/errors.js';
 import { sidRule } from '../../core/names.js';
@@ -21,6 +22,15 @@ export function isGuest(sid: string): boolean {
 export function checkTyped(sid: string): void {
   if (sid.includes(':') || isGuest(sid)) return;
   throw new HoldfastError('HF_ARGUMENT', `the name of the resource ${sidRule}, not "${sid}"`);
+}
+
+/** @throws HF_EXISTS for an addition that was made before, as Proxmox VE does */
+export function refuseRepeatedAddition(path: string, { unchanged, sid, group, rule }: ChangeAnswer): void {
+  if (unchanged && ['/v1/resources', '/v1/groups', '/v1/rules'].includes(path))
+    throw new HoldfastError(
+      'HF_EXISTS',
+      `${sid ?? group ?? rule} already exists with these settings: nothing was changed`,
+    );
 }
 
 // ---- config ----

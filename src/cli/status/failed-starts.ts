@@ -12,7 +12,7 @@ export async function failedStarts(name: string | undefined, { socket, json }: C
   const chosen = all.filter(({ sid }) => name === undefined || sid === name || sid.endsWith(`:${name}`));
   for (const { node, reason } of unknown) warn(`${node} cannot be asked, because ${reason}`);
   await printAnswer({ failedStarts: chosen, unknown }, json, () =>
-    chosen.length === 0 ? ['no failed start is known'] : chosen.toReversed().flatMap(render),
+    chosen.length === 0 ? ['no failed start is known'] : [...chosen].reverse().flatMap(render),
   );
   return unknown.length === 0 ? exitCodes.done : exitCodes.warned;
 }

@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
 import { createStatusServer } from '../../../src/api/status-server.js';
-import { HoldfastError } from '../../../src/core/errors.js';
 import type { Explanation } from '../../../src/core/explain/explanation.js';
 import {
   FakeAgentControl,
@@ -87,22 +86,18 @@ t.test('a resource that the manager does not let go of is not removed', async (t
   t.equal(control.mutations.at(-1)?.path, '/v1/resources/{sid}');
 });
 
-t.test('a change with nothing to do is not an error', async (t) => {
-  control.refusal = new HoldfastError('HF_EXISTS', 'it is so already: nothing was changed');
+t.test('a change with nothing to do is not an error, except for an addition', async (t) => {
+  const { told } = control;
+  control.told = { ...told, unchanged: true };
   for (const words of [
     ['crm-command', 'node-maintenance', 'enable', 'node1'],
     ['crm-command', 'arm-ha'],
     ['migrate', 'vm:100', 'node1'],
-    ['crm-command', 'relocate', 'vm:100', 'node1'],
-  ]) {
-    t.match(await run(...words), { exitCode: 0, stdout: /^it is so already/, stderr: '' }, words.join(' '));
-    t.match(await runHoldfast(words), { exitCode: 1, stderr: /HF_EXISTS/ });
-  }
-  control.report = { ...healthyReport, disarm: { mode: 'freeze', phase: 'disarmed' } };
-  t.match(await run('crm-command', 'disarm-ha', 'freeze'), { exitCode: 0 });
-  t.match(await run('crm-command', 'disarm-ha', 'ignore'), { exitCode: 1 }, 'another mode');
-  t.match(await run('add', 'vm:100'), { exitCode: 1 }, 'as in Proxmox VE');
-  control.refusal = null;
+  ])
+    t.match(await run(...words), { exitCode: 0, stdout: /nothing was changed/, stderr: '' }, words.join(' '));
+  t.match(await run('add', 'vm:901'), { exitCode: 1, stderr: /with these settings.*HF_EXISTS/ }, 'as in Proxmox VE');
+  t.match(await runHoldfast(['add', 'vm:902']), { exitCode: 0 });
+  control.told = told;
 });
 
 t.test('commands take one resource, and never prompt', async (t) => {

@@ -88,7 +88,7 @@ t.test('verdicts follow the hardware when the numbers swap, and a failure outlas
   t.same(await boot(t, state, [itco]).choose(), hardware, 'now its driver is known');
   t.same(await boot(t, state, [i6300esb], '1.1').choose({ allowUnvalidated: true }), onlySoftdog);
   await boot(t, state, [itco, i6300esb]).validate(1);
-  t.same(readdirSync(join(state, 'watchdog')).sort(), ['watchdog0.json', 'watchdog1.json']);
+  t.same(readdirSync(join(state, 'watchdog')).sort(), ['history', 'watchdog0.json', 'watchdog1.json']);
 });
 
 t.test('two watchdogs of one model have a verdict each', async (t) => {
@@ -139,7 +139,10 @@ t.test('older agents, which would ignore its delay, find no verdict on a late wa
   await host.validate(0);
   for (const earlyMs of [-3_000, -5_000]) {
     await host.validate(0, { earlyMs });
-    t.same(readdirSync(join(state, 'watchdog')), ['hardware-iTCO_wdt-0.json']);
+    t.same(
+      readdirSync(join(state, 'watchdog')).filter((name) => name !== 'history'),
+      ['hardware-iTCO_wdt-0.json'],
+    );
   }
   t.same(await host.choose(), hardware);
 });

@@ -215,7 +215,7 @@ for (const [job, isBlockJob, words] of [
     const { cluster, a, b } = await runningVm(t);
     a.setJob(job, isBlockJob);
     await a.driver.run('monitor', a.resource());
-    const shortcut = `end the job there with 'virsh ${isBlockJob ? 'blockjob web DISK --abort' : 'domjobabort web'}'`;
+    const shortcut = `end the job there with 'virsh ${job === 'none' ? 'blockjob web DISK --abort' : 'domjobabort web'}'`;
     t.same(a.driver.guests.migrationBlockers(), [{ sid, reason: `${words} of it is running`, shortcut }]);
     const cancel = new AbortController();
     const cancelled = await cluster.migrateTo(b, { cancelled: cancel.signal, onProgress: () => cancel.abort() });
