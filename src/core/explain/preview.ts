@@ -175,29 +175,27 @@ function unmigratedIn({ failedMigrations, moves }: Forecast): Unmigrated[] {
   });
 }
 
-/** A node checks whether a resource needs the storage or network that it has lost only once that resource is added. */
+/** A node finds out whether a resource needs the storage or network that it has lost only once it knows or runs that. */
 function uncheckedArrivals({ loads, state }: ManagerInput, moves: readonly PreviewedMove[]) {
   const degraded = new Set(healthFaults(loads).map(({ nodeId }) => state.nodes[nodeId]?.name));
-  return moves.flatMap(({ sid, how, to }) => {
-    if (how !== 'start' || sid in state.services || !degraded.has(to ?? '')) return [];
-    return {
-      sid,
-      warning: `${sid} starts on another node than ${to} if it needs the storage or network that ${to} has lost`,
-    };
+  const lastMoves = new Map(moves.map((move) => [move.sid, move]));
+  return [...lastMoves.values()].flatMap(({ sid, how, to }) => {
+    const isNew = how === 'start' && !(sid in state.services);
+    if (!degraded.has(to ?? '') || !(isNew || how === 'migrate' || how === 'relocate')) return [];
+    const fate = isNew ? `starts on another node than ${to}` : `may leave ${to} again at once`;
+    return { sid, warning: `${sid} ${fate} if it needs the storage or network that ${to} has lost` };
   });
 }
 
 /** Moves that wait for a probe, or for their migrations to fail, choose their nodes in an order that no forecast knows. */
-function racingMoves({ failedMigrations, state }: Forecast, moves: readonly PreviewedMove[]) {
+function racingMoves({ failedMigrations }: Forecast, moves: readonly PreviewedMove[]) {
   const adopted = new Set(moves.flatMap(({ sid, how }) => (how === 'adopt' ? sid : [])));
   const afterProbe = moves.flatMap(({ sid, how }) =>
     adopted.has(sid) && (how === 'migrate' || how === 'relocate') ? sid : [],
   );
-  const rivals = Object.values(state.rules).flatMap(({ type, affinity, resources }) => {
-    const failing = resources.filter((sid) => failedMigrations.has(sid));
-    return type === 'resource-affinity' && affinity === 'negative' && failing.length > 1 ? failing : [];
-  });
-  const sids = [...new Set([...(afterProbe.length > 1 ? afterProbe : []), ...rivals])];
+  const afterFailure =
+    failedMigrations.size > 1 ? moves.flatMap(({ sid }) => (failedMigrations.has(sid) ? sid : [])) : [];
+  const sids = [...new Set([...(afterProbe.length > 1 ? afterProbe : []), ...afterFailure])];
   const warning = `${list(sids)} may end up on other nodes than shown, depending on which of them moves first`;
   return sids.map((sid) => ({ sid, warning }));
 }

@@ -44,13 +44,12 @@ export async function tryChange(stage: Stage, trial: Trial & { readonly kind: Ch
   const isDelayed = preview.moves.some((move) => move.isDelayed && !move.isPending && !bystanders.includes(move.sid));
   // The forecast takes the bystander's probe to have succeeded by then, and cannot know better.
   if (isDelayed && trial.hasBystander) return;
-  // The preview says so itself: the outcome depends on a check or a race that is still to come.
-  if (preview.unchecked !== undefined) return;
   const before = stage.watch();
   // The removal of an ignored resource leaves it running.
   const isLeftRunning = goal?.kind === 'removed' && world.state.services[sid]?.requested === 'ignored';
   const index = preview.refused === null ? await stage.commit(by, change.command) : null;
   if (index === null) return;
+  if (preview.unchecked !== undefined) return compareInterruptions(stage, what, preview, isDelayed);
   const goals = goalsOf(preview.moves);
   if (goal !== undefined) for (const each of [change.subject, ...change.comigrated]) goals.set(each, goal);
   const waiter = goal && new Waiter(stage, control, new Wait({ goals, index }));
@@ -64,6 +63,15 @@ export async function tryChange(stage: Stage, trial: Trial & { readonly kind: Ch
   // No preview knows that a probe will fail.
   if (!isDoomed) comparePreview(stage, what, preview, expected);
   if (!isLeftRunning) waiter?.compare(what, [...new Set([change.subject, ...stage.interrupted])], goal);
+}
+
+/** The preview says itself that the nodes may differ. Still, nothing may be interrupted that it has not named. */
+async function compareInterruptions(stage: Stage, what: string, preview: Preview, isDelayed: boolean): Promise<void> {
+  const endMs = stage.world.nowMs + (isDelayed ? limitMs.delayed : 0);
+  await stage.settle(limitMs.delayed + limitMs.usual, () => stage.world.nowMs >= endMs);
+  const surprise = [...stage.interrupted].find((sid) => !preview.interrupted?.includes(sid));
+  if (stage.isOpen && surprise !== undefined)
+    stage.run.verdict.alarm('dry-run-differs', `after the dry run of ${what}, ${surprise} was interrupted unannounced`);
 }
 
 function mutationOf(path: ChangePath, { name = '', body = {} }: Request): Mutation {
