@@ -29,7 +29,9 @@ export function ifNodeFails(report: StatusReport, node: NodeStatus): FailureVerd
   };
   const { maxBooting } = report.options;
   const queue = hasVms && maxBooting > 0 ? [`VMs wait for their turn to boot (max-booting is ${maxBooting})`] : [];
-  const [outcome, text] = clusterFate(report) ?? quorumFate(report, node) ?? nodeFate(node, facts, queue);
+  // Until the disarm is complete, the watchdogs are still armed.
+  const reset = report.disarm?.phase === 'disarming' && report.cluster.quorate ? quorumFate(report, node) : null;
+  const [outcome, text] = reset ?? clusterFate(report) ?? quorumFate(report, node) ?? nodeFate(node, facts, queue);
   return { outcome, text, ...facts, afterMs: outcome === 'failover' ? facts.afterMs : null };
 }
 
