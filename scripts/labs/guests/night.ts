@@ -59,7 +59,7 @@ export async function night(lab: GuestLab, step: Step): Promise<void> {
     await lab.isolate(3);
     await until(
       'its service to fail over',
-      async () => ((await lab.runsOn('unit:idle3.service')) ?? 3) !== 3,
+      async () => ((await lab.runsOn('unit:idle3.service', [1, 2])) ?? 3) !== 3,
       2 * patienceMs,
     );
     await lab.heal();

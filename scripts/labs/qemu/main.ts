@@ -43,7 +43,7 @@ Exits with 0 only if every expectation held, and with 77 if this host can run no
 Drivers: ${driverNames.join(', ')}
 Cases of the part drivers: ${caseNames.join(', ')}
 Cases of the part package: DRIVER/fencing, i6300esb/validated, i6300esb/restart, i6300esb/panic, softdog/noboot,
-  i6300esb/sign-off, ${itco.name}/sign-off, ${neverResets.name}/sign-off, i6300esb/power-losses`;
+  i6300esb/sign-off, ${itco.name}/sign-off, ${neverResets.name}/sign-off, i6300esb/power-losses, i6300esb/under-load`;
 
 /** The lab ends after this time, plus some for each cut. An emulated processor needs half of it at most. */
 const limitMinutes = 240;

@@ -11,7 +11,7 @@ import type { Workshop } from '../workshop.js';
 import { fenceBoth } from './fencing.js';
 import { preparePackagedRoot } from './image.js';
 import { Site, type Tell } from './node.js';
-import { signsOff, signsOffDespitePowerLosses } from './sign-off.js';
+import { endsUnderLoad, signsOff, signsOffDespitePowerLosses } from './sign-off.js';
 import { crashKernel, refuseNoboot, restartAgent } from './unvalidated.js';
 import { validateAndChange } from './validated.js';
 
@@ -24,6 +24,7 @@ interface Scenario {
 /** The scenarios with one guest. The longest comes first, so that the others run beside it. */
 const singles: readonly Scenario[] = [
   { driver: i6300esb.name, name: 'power-losses', run: signsOffDespitePowerLosses(i6300esb) },
+  { driver: i6300esb.name, name: 'under-load', run: endsUnderLoad(i6300esb) },
   { driver: i6300esb.name, name: 'sign-off', run: signsOff(i6300esb, 'passed') },
   { driver: itco.name, name: 'sign-off', run: signsOff(itco, 'passed') },
   { driver: neverResets.name, name: 'sign-off', run: signsOff(neverResets, 'failed') },

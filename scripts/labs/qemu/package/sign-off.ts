@@ -23,9 +23,9 @@ async function boot(site: Site, driver: Driver): Promise<Bench> {
  * Follows a sign-off from outside, and returns its sheet and the number of resets.
  * @param cuts the power is cut once after each of these lines, in this order
  */
-async function signOff(bench: Bench, cuts: readonly string[] = []) {
+async function signOff(bench: Bench, cuts: readonly string[] = [], seconds = loadS) {
   let sinceMs = monotonicMs();
-  await bench.guest.sh(`holdfast sign-off --yes --load ${loadS}`, slowMs);
+  await bench.guest.sh(`holdfast sign-off --yes --load ${seconds}`, slowMs);
   const left = [...cuts];
   for (let resets = 0; ; ) {
     const isCue = (each: Seen): boolean => left[0] !== undefined && prints(left[0])(each);
@@ -77,16 +77,24 @@ export function signsOff(driver: Driver, result: Sheet['result']) {
   };
 }
 
-/** Nothing can tell a power loss under load from a watchdog that fires early, so only that one fails the sign-off. */
 export function signsOffDespitePowerLosses(driver: Driver) {
   return async (site: Site, tell: Tell): Promise<void> => {
     const bench = await boot(site, driver);
-    tell(bench, 'power loss under load', await judge(bench, await signOff(bench, ['under load']), 'failed'));
     const cuts = ['the sign-off goes on', 'petted for the last time', 'crashing the kernel'];
     tell(bench, 'power losses', await judge(bench, await signOff(bench, cuts), 'passed'));
+  };
+}
+
+/** Nothing can tell a power loss under load from a watchdog that fires early, so that fails the sign-off. */
+export function endsUnderLoad(driver: Driver) {
+  return async (site: Site, tell: Tell): Promise<void> => {
+    const bench = await boot(site, driver);
+    const loading = 'petting under load';
+    tell(bench, 'power loss under load', await judge(bench, await signOff(bench, [loading], 3_600), 'failed'));
+    // The next one begins with the test that has failed.
     const sinceMs = monotonicMs();
     await bench.guest.sh('holdfast sign-off --yes', slowMs);
-    await bench.guest.until('the validation', sinceMs, prints('validating'), slowMs);
+    await bench.guest.until('the load test', sinceMs, prints(loading), slowMs);
     await bench.guest.sh('holdfast sign-off --cancel; sleep 20', slowMs);
     tell(bench, 'cancelled', await judge(bench, { sheet: await sheetOf(bench), resets: 0 }, 'cancelled'));
   };
