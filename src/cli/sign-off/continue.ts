@@ -11,7 +11,8 @@ import { type Validation, ValidationFiles } from '../../host/watchdog/validation
 import { completeValidation } from '../../host/watchdog/validation-verdict.js';
 import { hostFindings } from '../doctor/doctor.js';
 import { printLines } from '../kit/answers.js';
-import { type ExitCode, exitCodes, paintFor, print } from '../kit/output.js';
+import { asResult } from '../kit/failures.js';
+import { type ExitCode, exitCodes, paintFor, print, warn } from '../kit/output.js';
 import { refusalOfCrash } from '../watchdog/refusals.js';
 import { fenceBoundMs, type ReportOptions, useOf } from '../watchdog/report.js';
 import { firstStep, runTest, Signals } from '../watchdog/run.js';
@@ -85,7 +86,10 @@ async function advance(signOff: SignOff, records: SignOffRecords, options: Repor
     const reason = await whyInUse(options).catch(({ message }: Error) => message);
     if (reason !== null) signals.want({ reason, final: false });
   }, pollMs);
-  await runTest(begin, known, plan, stateDir, signals).finally(() => clearInterval(guard));
+  // An error, such as a disk that is slow for a moment, costs one attempt.
+  await runTest(begin, known, plan, stateDir, signals)
+    .catch((error: unknown) => warn(asResult(error).message))
+    .finally(() => clearInterval(guard));
   if (signals.wanted === null) return 'tested';
   return signals.wanted.final ? 'stopped' : ({ result: 'cancelled', reason: signals.wanted.reason } as const);
 }
