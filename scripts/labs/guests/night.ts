@@ -11,6 +11,10 @@ export const nightPackages = ['curl', 'jq', 'prometheus', 'monitoring-plugins-ba
 
 const failing = `[Service]\nExecStartPre=sh -c 'echo "FATAL: cannot read /etc/app.conf"; exit 3'\nExecStart=sleep infinity\n`;
 
+/** SIGSTOP would stop the keeper too. This traces only the main thread (PTRACE_SEIZE, PTRACE_INTERRUPT), until systemd kills it. */
+const holdMainThread =
+  '$pid = 0 + shift; syscall(101, $_, $pid, 0, 0) == 0 or die $! for 0x4206, 0x4207; 1 while waitpid($pid, 0x40000000) > 0';
+
 /** Each is on a line with its time. */
 const traces = [
   /the agent on node2 has hung or crashed/,
@@ -34,8 +38,7 @@ export async function night(lab: GuestLab, step: Step): Promise<void> {
     }
   });
   await step('the agent of node2 hangs', async () => {
-    await lab.shell(2, 'systemctl kill --kill-who=main --signal=STOP holdfast');
-    await untilAway(2);
+    await lab.shell(2, `perl -e '${holdMainThread}' "$(systemctl show --property=MainPID --value holdfast)"`);
     await lab.untilWhole(patienceMs);
   });
   await step('the link of node3 flaps', async () => {
