@@ -31,10 +31,10 @@ import type { Configuration } from './configuration/configuration.js';
 import type { DecisionAnswer, DecisionFilter } from './decision-search.js';
 import type { CheckedDevice } from './fence-check.js';
 import type { GuestList } from './guests.js';
-import type { NodeRecords } from './node-records.js';
+import type { History, NodeRecords } from './node-records.js';
 import type { CheckReport, CheckRequest } from './resource-check.js';
 
-export type { AgentDescription };
+export type { AgentDescription, History };
 
 /** The configuration of a resource, without its definition, which other programs show and edit. */
 export interface ResourceConfig extends Omit<ResourceSettings, 'requested' | 'definition'> {
@@ -52,14 +52,6 @@ export interface RuleReport {
   /** Why the rule is not in force; null if it is, or if it is disabled. */
   readonly dropped: string | null;
   readonly warnings: readonly string[];
-}
-
-/** The latest thousand events. They are kept until the agent exits. */
-export interface History {
-  /** Identifies the agent's process. A new process restarts the event numbers. */
-  readonly agent: string;
-  /** Oldest first. */
-  readonly events: readonly AgentEvent[];
 }
 
 /** What a failover would start. */

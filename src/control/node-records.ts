@@ -5,11 +5,19 @@ import { HoldfastError } from '../core/errors.js';
 import type { NodeRecordKind } from '../core/protocol/messages.js';
 import { nodeRecordsSince, versionOfState } from '../core/state/needed-version.js';
 import type { ResetsReport } from '../resets/report.js';
+import type { AgentEvent } from '../status/report.js';
 import { hostLimits } from '../wire/codec.js';
 import type { HostAccess } from './changes/planned-change.js';
-import type { History } from './control.js';
 import type { ControlledAgent } from './controlled-agent.js';
 import { knownNode } from './known-nodes.js';
+
+/** The latest thousand events. They are kept until the agent exits. */
+export interface History {
+  /** Identifies the agent's process. A new process restarts the event numbers. */
+  readonly agent: string;
+  /** Oldest first. */
+  readonly events: readonly AgentEvent[];
+}
 
 export interface Recorded {
   readonly resets: ResetsReport;

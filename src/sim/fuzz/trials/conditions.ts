@@ -1,7 +1,14 @@
 /** The states, other than healthy, in which a trial finds the cluster. */
 
+import type { Command } from '../../../core/state/cluster-state.js';
+import type { Fault } from '../../faults.js';
 import type { SimNode } from '../../world/node.js';
-import type { Stage } from './stage.js';
+
+/** What a condition needs of the trial's stage. */
+interface Stage {
+  commit(node: SimNode, command: Command): Promise<unknown>;
+  readonly run: { inject(fault: Fault): void; pass(ms: number): Promise<unknown> };
+}
 
 /** Longer than any run. */
 const neverMs = 86_400_000;
