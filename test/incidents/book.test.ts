@@ -222,3 +222,16 @@ t.test('the loss of a node is listed while it lasts, and forgotten if it was bri
     t.match(listed({ atMs: nowMs - agoMs, endedMs: null }), [{ endedMs: null }]);
   t.same(listed({ atMs: nowMs - 3_000, endedMs: nowMs }), []);
 });
+
+t.test('a host that joins a cluster brings no incidents, not even after a restart', async (t) => {
+  const { book, stored, save } = newBook([textOf(lost(1))]);
+  book.clear();
+  book.put(lost(2));
+  await save();
+  t.same(
+    newBook(stored)
+      .book.all()
+      .map(({ id }) => id),
+    ['2'],
+  );
+});

@@ -64,3 +64,11 @@ t.test('all name a resource whose only current replica is on the node', async (t
   t.equal(doctor?.survives, 'partly');
   for (const each of texts) t.match(each, /vm:2/);
 });
+
+t.test('the end of the quorum resets the nodes whose watchdogs are armed', async (t) => {
+  const needed = { ...byWatchdog(61_000), quorumLeft: 'none' } as const;
+  const outcomeWhile = (phase: 'disarming' | 'disarmed') =>
+    answers(needed, { disarm: { mode: 'freeze', phase } }).verdict.outcome;
+  t.same([outcomeWhile('disarming'), outcomeWhile('disarmed')], ['no-quorum', 'suspended']);
+  t.match(answers({ ...needed, unprotected: true, services: 1 }).verdict.text, /except on node2 and node3/);
+});
