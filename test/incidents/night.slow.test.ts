@@ -46,7 +46,7 @@ t.test('all nodes report the same about a night, even after a restart of all age
     .catch(() => undefined);
   await world.runFor(20_000);
 
-  for (const node of world.nodes) node.killAgent(1_000);
+  for (const node of world.nodes) node.endAgent(1_000);
   await world.runFor(60_000);
   for (const { told } of kept) t.strictSame(told, kept[0]?.told);
   t.match(kept[0]?.told, [
@@ -114,7 +114,7 @@ t.test('an isolated node has released its resources, and was not shut down', asy
 
 t.test('an interruption too brief to notice is not reported', async (t) => {
   const { world, kept } = await cluster(3);
-  world.node(2).killAgent(2_000);
+  world.node(2).endAgent(2_000);
   await world.runFor(60_000);
   t.strictSame(kept[0]?.told, []);
 });
@@ -128,7 +128,7 @@ t.test('an incident is acknowledged everywhere, and stays so after a restart', a
   t.equal(kept[0]?.book.acknowledge([incident?.id ?? ''], { user: 'alice', node: 'node1' }), 1);
   t.equal(kept[0]?.book.acknowledge(null, { user: 'bob', node: 'node1' }), 0, 'it is done already');
   await world.runFor(60_000);
-  world.node(2).killAgent(1_000);
+  world.node(2).endAgent(1_000);
   await world.runFor(30_000);
   t.match(kept[1]?.book.tell(0), [{ acknowledged: { user: 'alice', node: 'node1' } }]);
 });
@@ -167,7 +167,7 @@ t.test('a resource that a user has retried is tracked until it runs', async (t) 
 
 t.test('a failure soon after an agent restart is a separate incident', async (t) => {
   const { world, kept } = await cluster(3);
-  world.node(2).killAgent(2_000);
+  world.node(2).endAgent(2_000);
   await world.runFor(30_000);
   t.equal(kept[0]?.book.acknowledge(null, { user: 'alice', node: 'node1' }), 0, 'nothing that was never notified');
   const diedMs = world.nowMs;

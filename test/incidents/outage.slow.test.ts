@@ -64,7 +64,7 @@ t.test('a power failure of all nodes is one incident', async (t) => {
   });
   world.node(3).powerOn();
   await world.runFor(90_000);
-  for (const node of world.nodes) node.killAgent(1_000);
+  for (const node of world.nodes) node.endAgent(1_000);
   await world.runFor(60_000);
   for (const { told } of kept) t.match(told, { length: 1, 0: new RegExp(`^${outage}; [^;]*$`) });
   t.match(incidents(), [{ kind: 'failure', endedMs: Number, resources: { length: 6 } }]);
@@ -98,7 +98,7 @@ t.test('a rolling reboot is not an outage, nor is a restart of all agents', asyn
     world.node(id).shutDown('reboot', 20_000);
     await world.runFor(45_000);
   }
-  for (const node of world.nodes) node.killAgent(1_000);
+  for (const node of world.nodes) node.endAgent(1_000);
   await world.runFor(60_000);
   t.strictSame(
     kept[0]?.book.tell(0).map(({ title }) => title),
