@@ -84,7 +84,7 @@ t.test('a move to the present node succeeds, and changes nothing', async (t) => 
   const before = structuredClone(world.state.services);
   for (const line of ['relocate ocf:a node1', 'migrate ocf:a node1', 'relocate ocf:a ocf:b node1 --yes']) {
     t.match(await holdfast(line), { exitCode: 0, stdout: /ocf:a is already on node1/, stderr: /^$/ }, line);
-    t.match(await holdfast(`${line} --dry-run`), { exitCode: 0, stdout: /no resource would move/ }, line);
+    t.match(await holdfast(`${line} --dry-run`), { exitCode: 0, stdout: /nothing would change/ }, line);
     t.match(await holdfast(`${line} --wait`), { exitCode: 0, stdout: /ocf:a is running on node1/ }, line);
   }
   t.match(JSON.parse((await holdfast('--json migrate ocf:a node1')).stdout), { sid: 'ocf:a', unchanged: true });
