@@ -20,7 +20,7 @@ import type {
 import type { DecisionAnswer } from '../control/decision-search.js';
 import type { NameKind } from '../control/fields.js';
 import type { GuestList } from '../control/guests.js';
-import type { FailedStarts } from '../control/node-records.js';
+import type { ClusterWarnings, FailedStarts } from '../control/node-records.js';
 import type { CheckReport } from '../control/resource-check.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import type { Preview } from '../core/explain/preview.js';
@@ -68,6 +68,7 @@ export interface Reads {
   '/v1/history': History;
   '/v1/tasks': { readonly tasks: readonly Task[] };
   '/v1/failed-starts': FailedStarts;
+  '/v1/warnings': ClusterWarnings;
   '/v1/resets': ResetsReport;
   '/v1/incidents': { readonly incidents: readonly Incident[] };
   '/v1/resources': { readonly resources: readonly ShownResource[] };

@@ -119,6 +119,7 @@ export const routes: readonly Route[] = [
   read('/v1/tasks', 'the starts, stops and moves in progress, and the newest that have ended', (control) => ({
     tasks: control.tasks(),
   })),
+  ask('/v1/warnings', 'the warnings of all nodes', (control) => control.nodeRecords.warnings()),
   ask('/v1/failed-starts', 'the last failed starts on all nodes, with what their commands printed', (control) =>
     control.nodeRecords.failedStarts(),
   ),

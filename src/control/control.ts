@@ -96,7 +96,7 @@ export interface AgentControl {
   readonly isCurrent: boolean;
   readonly reports: NodeReports;
   readonly changes: Pick<ClusterChanges, 'mutate' | 'mutateAll' | 'preview' | 'previewAll' | 'rehearse'>;
-  readonly nodeRecords: Pick<NodeRecords, 'of' | 'failedStarts'>;
+  readonly nodeRecords: Pick<NodeRecords, 'of' | 'failedStarts' | 'warnings'>;
   readonly configuration: Pick<Configuration, 'export' | 'preview' | 'apply'>;
   /** @throws HF_CONFLICT unless this is a Proxmox VE host */
   proxmox(): ProxmoxControl;

@@ -20,6 +20,7 @@ import type { Incident } from '../incidents/story.js';
 import type { ChannelReport } from '../ports/notifier.js';
 import type { AgentDescription, ResourceDriver } from '../ports/resource-driver.js';
 import { type ShutdownStatus, shutdownStatus } from '../status/cluster-shutdown.js';
+import { withFailoverTimes } from '../status/failover-tasks.js';
 import { diskReport } from '../status/heartbeat-disk/report.js';
 import type { AgentEvent, DiskReport, LossReport, StatusReport } from '../status/report.js';
 import { withRestarts } from '../status/restart-tasks.js';
@@ -91,6 +92,10 @@ export class LocalControl implements AgentControl {
       resets: () => reports.resets(),
       history: () => this.history(0),
       'failed-starts': () => agent.failedStarts,
+      warnings: () => {
+        const { warnings, mutedWarnings } = reports.summary();
+        return [...reports.health().warnings, ...warnings.filter(({ level }) => level === 'note'), ...mutedWarnings];
+      },
     });
   }
 
@@ -248,7 +253,8 @@ export class LocalControl implements AgentControl {
   /** @param status the present one, if the caller has it already */
   tasks(status?: StatusReport): readonly Task[] {
     const tasks = this.#agent.tasks.list(this.#state, () => (status ?? this.reports.status()).services);
-    return withRestarts(tasks, this.reports.incidents?.all() ?? []);
+    const records = this.reports.incidents?.all() ?? [];
+    return withRestarts(withFailoverTimes(tasks, records), records);
   }
 
   incidents(sinceMs: number): readonly Incident[] {

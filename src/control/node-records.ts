@@ -5,7 +5,7 @@ import { HoldfastError } from '../core/errors.js';
 import type { NodeRecordKind } from '../core/protocol/messages.js';
 import { nodeRecordsSince, versionOfState } from '../core/state/needed-version.js';
 import type { ResetsReport } from '../resets/report.js';
-import type { AgentEvent } from '../status/report.js';
+import type { AgentEvent, Warning } from '../status/report.js';
 import { hostLimits } from '../wire/codec.js';
 import type { HostAccess } from './changes/planned-change.js';
 import type { ControlledAgent } from './controlled-agent.js';
@@ -23,14 +23,24 @@ export interface Recorded {
   readonly resets: ResetsReport;
   readonly history: History;
   readonly 'failed-starts': readonly FailedStart[];
+  /** Also the muted ones, and those of the health check. */
+  readonly warnings: readonly Warning[];
 }
 
 export interface FailedStarts {
   /** Newest first. */
   readonly failedStarts: readonly (FailedStart & { readonly node: string })[];
   /** The nodes whose failed starts are missing, each with the reason. */
-  readonly unknown: readonly { readonly node: string; readonly reason: string }[];
+  readonly unknown: Unasked;
 }
+
+export interface ClusterWarnings {
+  readonly warnings: readonly (Warning & { readonly reportedBy: string })[];
+  /** The nodes whose warnings are missing, each with the reason. */
+  readonly unknown: Unasked;
+}
+
+type Unasked = readonly { readonly node: string; readonly reason: string }[];
 
 type Readers = { readonly [Kind in NodeRecordKind]: () => Recorded[Kind] };
 
@@ -58,23 +68,29 @@ export class NodeRecords {
   }
 
   async failedStarts(): Promise<FailedStarts> {
+    const { lists, unknown } = await this.#ofAll('failed-starts');
+    const found = lists.flatMap(({ node, list }) => list.map((each) => ({ ...each, node })));
+    return { failedStarts: found.sort((a, b) => b.atMs - a.atMs), unknown };
+  }
+
+  async warnings(): Promise<ClusterWarnings> {
+    const { lists, unknown } = await this.#ofAll('warnings');
+    return {
+      warnings: lists.flatMap(({ node, list }) => list.map((each) => ({ ...each, reportedBy: node }))),
+      unknown,
+    };
+  }
+
+  async #ofAll<Kind extends 'failed-starts' | 'warnings'>(record: Kind) {
     const { cluster, log } = this.#agent.node;
-    const answers = this.#mayAsk
-      ? await this.#hosts.forward({ kind: 'record', node: null, record: 'failed-starts' })
-      : [];
+    const answers = this.#mayAsk ? await this.#hosts.forward({ kind: 'record', node: null, record }) : [];
     const nodes = Object.values(log.committed.nodes).filter(({ state }) => state !== 'gone');
     const all = nodes.map(({ nodeId, name: node }) => {
       const isOwn = nodeId === cluster?.selfId;
-      return {
-        node,
-        answer: isOwn ? this.#own['failed-starts']() : answers.find((each) => each.node === node)?.answer,
-      };
+      return { node, answer: isOwn ? this.#own[record]() : answers.find((each) => each.node === node)?.answer };
     });
-    const found = all.flatMap(({ node, answer }) =>
-      Array.isArray(answer) ? answer.map((each: FailedStart) => ({ ...each, node })) : [],
-    );
     return {
-      failedStarts: found.sort((a, b) => b.atMs - a.atMs),
+      lists: all.flatMap(({ node, answer }) => (Array.isArray(answer) ? { node, list: answer as Recorded[Kind] } : [])),
       unknown: all.flatMap(({ node, answer }) =>
         Array.isArray(answer) ? [] : { node, reason: this.#whySilent(answer) },
       ),
@@ -84,6 +100,7 @@ export class NodeRecords {
   /** Answers another node. The oldest entries are left out if the answer would be too long to be forwarded. */
   serve(record: NodeRecordKind): unknown {
     if (record === 'failed-starts') return this.#own[record]();
+    if (record === 'warnings') return fitting(this.#own[record]());
     if (record === 'history') {
       const { events, ...rest } = this.#own.history();
       return { ...rest, events: fitting([...events].reverse()).reverse() };

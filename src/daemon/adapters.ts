@@ -9,6 +9,7 @@ import type { LocalNode } from '../core/node/local-node.js';
 import type { DurableRecord } from '../core/protocol/durable-record.js';
 import type { ClusterState } from '../core/state/cluster-state.js';
 import type { Config } from '../host/config.js';
+import { watchConf } from '../host/corosync/conf-watch.js';
 import { PulseSocket } from '../host/corosync/pulse-socket.js';
 import { HostCorosyncService } from '../host/corosync/service.js';
 import type { Systemd } from '../host/drivers/systemd/systemd.js';
@@ -78,6 +79,7 @@ export async function openAdapters({ config, native, log }: Basics, node: () => 
     store,
     record,
     corosync,
+    corosyncConf: watchConf(),
     startGuard,
     migration,
     host,

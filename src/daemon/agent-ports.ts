@@ -1,7 +1,6 @@
 import type { AgentPorts } from '../agent/ports.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { createCorosyncCluster } from '../host/corosync/cluster.js';
-import { watchConf } from '../host/corosync/conf-watch.js';
 import { withDeviceConnection } from '../host/corosync/device-connection.js';
 import { SealedCodec } from '../host/corosync/sealed-codec.js';
 import { HostFenceDevices } from '../host/fence-devices/host-fence-devices.js';
@@ -56,7 +55,7 @@ export function agentPorts(
     }),
     sharedStorage: () => proxmox?.withStorage(foundStorage()) ?? foundStorage(),
     ...(proxmox === null ? { addressIn, migrationLinks: adapters.migration.links } : { proxmox: () => proxmox.report }),
-    corosyncConf: watchConf(),
+    corosyncConf: () => adapters.corosyncConf().summary,
     powerOff: powerOffHost,
     successorNote: successorNoteIn(runtimeDirectoryOf(config)),
   };

@@ -48,7 +48,7 @@ export function createExchanges(
 export function createControl(
   agent: Agent,
   { config, log }: Basics,
-  { watchdog, history, clock, incidents, openAlerts, drivers, proxmox, pulses, host }: Adapters,
+  { watchdog, history, clock, incidents, openAlerts, drivers, proxmox, pulses, host, corosyncConf }: Adapters,
   { doctor, hostChecks, forwarding, inquiries }: Exchanges,
   configProblem: UsableConfig['problem'],
 ): { readonly control: LocalControl; readonly workers: WorkerPool } {
@@ -58,6 +58,7 @@ export function createControl(
     ...{ agent, configProblem, watchdog, history, notifier, clock, incidents, version, drivers, proxmox },
     stateDir: config.stateDir,
     hypervisor: hypervisorOf(),
+    corosyncConf,
     otherKeyIds: () => pulses.otherKeyIds(),
   });
   const notifications = new Notifications({ agent, input: reports.input, notifier, incidents, openAlerts, clock, log });

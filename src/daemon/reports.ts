@@ -5,6 +5,7 @@ import type { ProxmoxControl } from '../control/control.js';
 import type { Reports } from '../control/local-control.js';
 import { typeOf } from '../core/names.js';
 import type { Problem } from '../core/problem.js';
+import type { WatchedConf } from '../host/corosync/conf-watch.js';
 import type { HostNotifier } from '../host/notifier.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
@@ -31,6 +32,7 @@ export interface ReportSources {
   readonly drivers: ReadonlyMap<string, ResourceDriver>;
   readonly hypervisor: string | null;
   readonly proxmox: ProxmoxControl | null;
+  readonly corosyncConf: () => WatchedConf;
   readonly otherKeyIds: () => readonly number[];
 }
 
@@ -73,6 +75,10 @@ export function createReports(sources: ReportSources): Omit<Reports, 'testNotifi
     },
     get losses() {
       return agent.losses();
+    },
+    get hasNoCluster() {
+      // Corosync may have been started with another file.
+      return sources.corosyncConf().hasNoCluster && !agent.node.cluster?.otherIds.length;
     },
     get otherKeyIds() {
       return sources.otherKeyIds();

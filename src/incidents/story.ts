@@ -63,9 +63,13 @@ function resourcesOf({ services = {}, doubleRun }: IncidentRecord): readonly str
 
 type Story = Pick<Incident, 'beganMs' | 'title' | 'outcome' | 'steps'>;
 
+/** The loss of a node begins with its last sign of life. */
+export function beginOf({ atMs, heardMs, aliveMs }: IncidentRecord): number {
+  return Math.min(atMs, heardMs ?? aliveMs ?? atMs);
+}
+
 function storyOf(record: IncidentRecord): Story {
-  const { atMs, heardMs, aliveMs } = record;
-  const beganMs = Math.min(atMs, heardMs ?? aliveMs ?? atMs);
+  const beganMs = beginOf(record);
   const outcome = joined([unconfirmedPowerOff(record), ...consequences(record, beganMs)]);
   return { beganMs, title: titleOf(record), outcome, steps: inOrder(stepsOf(record)) };
 }

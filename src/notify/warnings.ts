@@ -5,10 +5,12 @@ import { slotLifeMs } from '../core/node/heartbeat-disk/exchange.js';
 import { linkReports } from '../core/node/pulses.js';
 import { oneLine } from '../resets/report.js';
 import type { ReportInput } from '../status/input.js';
+import { titleOf } from '../status/problems/title.js';
+import type { Warning } from '../status/report.js';
 import { forgottenS, lastingS } from '../status/warnings/notices.js';
 import { outageOf } from '../status/warnings/quorum.js';
 import type { Notice, Occasion, Row } from '../status/warnings/row.js';
-import { type RowWarning, rows, warningsOf } from '../status/warnings/warnings.js';
+import { rows, warningsOf } from '../status/warnings/warnings.js';
 import { type Account, type Alert, isQuiet, type Knowledge, maxLines } from './alerts.js';
 
 /** The warnings of one row, as they were last found. */
@@ -16,10 +18,10 @@ interface Watch {
   readonly code: string;
   readonly row: Row;
   readonly notice: Notice;
-  found: readonly RowWarning[];
+  found: readonly Warning[];
   /** It has had warnings, and this node cannot tell whether they have ended. */
   isUnknown: boolean;
-  muted: readonly RowWarning[];
+  muted: readonly Warning[];
 }
 
 const longestGapMs = 60_000;
@@ -139,22 +141,22 @@ export class WarningAlerts {
           (notice.isExpected?.(input)
             ? ageMs >= forgottenS * 1_000
             : ageMs - explainedAtAgeMs >= notice.afterS * 1_000) && isNotifier(input, notice);
-        const due = () => this.#fresh(event, watches).find(isDue)?.notice;
+        const due = () => this.#fresh(event, watches).find(isDue);
         // The last look may be a minute old, and what has ended since must not page anyone.
         if (due() !== undefined) this.#refresh(event, watches, input);
-        const notice = due();
-        if (notice === undefined) return null;
+        const watch = due();
+        if (watch === undefined) return null;
         const found = watches.flatMap((each) => each.found);
         const subjects = [...new Set(found.flatMap((each) => each.subjects))];
         const occasion = { node: this.#name, subjects, status: this.#known.status };
-        sent = { notice, occasion, account: this.#account(notice, occasion, found) };
+        sent = { notice: watch.notice, occasion, account: this.#account(watch, occasion, found) };
         this.#notified.set(event, new Set([...(this.#notified.get(event) ?? []), ...subjects]));
         this.#waiting.delete(event);
         return sent.account;
       },
       isOver: () => {
         // A mute solves nothing.
-        const isSent = ({ subjects }: RowWarning): boolean =>
+        const isSent = ({ subjects }: Warning): boolean =>
           subjects.length === 0 || subjects.some((each) => sent?.occasion.subjects.includes(each));
         if (sent !== null) return !watches.some((each) => isActive(each) || each.muted.some(isSent));
         const isOver = this.#fresh(event, watches).length === 0 && !watches.some(({ isUnknown }) => isUnknown);
@@ -186,15 +188,17 @@ export class WarningAlerts {
     this.#waiting.clear();
   }
 
-  #account({ title, effect, ageMs }: Notice, occasion: Occasion, found: readonly RowWarning[]): Account {
+  #account({ notice, row }: Watch, occasion: Occasion, found: readonly Warning[]): Account {
+    const { title, effect, ageMs } = notice;
+    const resources = occasion.subjects.filter((sid) => Object.hasOwn(this.#known.node.log.committed.services, sid));
     const codes = [...new Set(found.map(({ code }) => code))];
     const texts = found.slice(0, maxLines).map(({ text }) => oneLine(text));
     const lines = [effect?.(occasion) ?? '', ...texts, `See ${codes.join(', ')} in holdfast-warnings(7).`];
     return {
-      title: oneLine(title(occasion)),
+      title: oneLine(title?.(occasion) ?? titleOf(row.title, { node: occasion.node, resources })),
       more: lines.filter((line) => line !== '').join('\n'),
       codes,
-      resources: occasion.subjects.filter((sid) => Object.hasOwn(this.#known.node.log.committed.services, sid)),
+      resources,
       ageMs: ageMs?.(this.#input()) ?? null,
     };
   }

@@ -56,6 +56,6 @@ export function stoppingWith(input: ManagerInput, nodeId: number, kind: 'reboot'
 export function blockedWarnings({ cluster }: LocalNode, staying: BlockedByNode): Found[] {
   return [...staying].flatMap(([nodeId, services]) => {
     const name = cluster === null ? `node ${nodeId}` : nodeName(cluster.electorate, nodeId);
-    return services.map((service) => ({ ...sentenceOn(service, name), subjects: [service.sid] }));
+    return services.map((service) => ({ ...sentenceOn(service, name), node: name, subjects: [service.sid] }));
   });
 }

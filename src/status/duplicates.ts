@@ -2,7 +2,7 @@
 
 import type { ClusterPart } from '../core/node/local-node.js';
 import type { Problem } from '../core/problem.js';
-import { problem } from '../core/problem.js';
+import { aside, problem } from '../core/problem.js';
 import type { ForeignCopy } from '../core/protocol/messages.js';
 import type { ClusterState } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
@@ -22,8 +22,9 @@ export function duplicateWarnings({ services }: ClusterState, { peers, electorat
 function wordsFor({ sid, isDuplicate, failure }: ForeignCopy, name: string, owner: string): Problem {
   if (failure !== undefined)
     return problem(
-      `the second copy of ${sid} on ${name} has not stopped (${failure})`,
+      `the second copy of ${sid} on ${name} has not stopped${aside(failure)}`,
       'stop it there, and check its data',
+      failure,
     );
   if (isDuplicate)
     return problem(`${sid} ran on both ${owner} and ${name}, and is being stopped on ${name}`, 'check its data');

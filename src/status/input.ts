@@ -42,6 +42,8 @@ export interface ReportInput {
   readonly losses?: Losses;
   /** The VM storage that is not monitored; null or absent if all of it is. */
   readonly unwatched?: Problem | null;
+  /** There is no corosync.conf, or only Debian's sample. */
+  readonly hasNoCluster?: boolean;
   /** The nodes whose direct heartbeats are signed with another key. */
   readonly otherKeyIds?: readonly number[];
   /** Absent if incidents are not recorded. */

@@ -8,7 +8,7 @@ import { isComplete, othersView, patience } from '../core/node/heartbeat-disk/is
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { hasCurrentView } from '../core/node/members.js';
 import type { Problem } from '../core/problem.js';
-import { problem } from '../core/problem.js';
+import { problem, withNext } from '../core/problem.js';
 import { nodeName } from '../core/state/electorate.js';
 import { mayRun } from '../core/state/service-states.js';
 import { durationText, list } from '../core/text.js';
@@ -40,9 +40,9 @@ export function isolationOf(node: LocalNode, cluster: ClusterPart, nowMs: number
 export function isolationWarning({ kind, ms }: IsolationStatus): Problem {
   const duration = durationText(ms ?? 0);
   if (kind === 'no-network') {
-    return problem(
-      `NO NETWORK between the nodes for ${duration}. The heartbeat disk keeps the resources running, but nothing starts, moves or fails over`,
-      'check the switches',
+    return withNext(
+      problem(`NO NETWORK between the nodes for ${duration}`, 'check the switches'),
+      'The heartbeat disk keeps the resources running, but nothing starts, moves or fails over',
     );
   }
   const fates = {
@@ -52,7 +52,10 @@ export function isolationWarning({ kind, ms }: IsolationStatus): Problem {
     stopping: 'It is stopping its resources, so that they can start elsewhere',
     withdrawn: 'It has stopped its resources, so that they can start elsewhere',
   };
-  return problem(`this node is isolated, and the cluster continues without it. ${fates[kind]}`, 'check its network');
+  return withNext(
+    problem('this node is isolated, and the cluster continues without it', 'check its network'),
+    fates[kind],
+  );
 }
 
 /** Returns warnings for the rest of the cluster that an isolated node is alive, and what happens to its resources. */
@@ -75,7 +78,7 @@ export function othersIsolated(node: LocalNode, cluster: ClusterPart, nowMs: num
         ? 'Its resources keep running there, and cannot be moved or stopped'
         : releasing;
     const name = nodeName(cluster.electorate, nodeId);
-    const cause = `${name} is isolated, and reachable only over the heartbeat disk. ${fate}`;
-    return { ...problem(cause, 'check its network'), node: name };
+    const cause = `${name} is isolated, and reachable only over the heartbeat disk`;
+    return { ...withNext(problem(cause, 'check its network'), fate), node: name };
   });
 }

@@ -1,4 +1,4 @@
-/** Marks the remedy in the sentences that other agents send as plain text. Nothing else may be parsed. */
+/** Finds the parts of the sentences that other agents send as plain text, for display. Nothing else may be parsed. */
 
 import { type Problem, problem } from '../core/problem.js';
 import type { Obstacle } from '../core/protocol/messages.js';
@@ -19,4 +19,9 @@ export function withMarkedRemedy(sentence: string): Problem {
 
 export function problemIn({ text, remedyAt }: Obstacle): Problem {
   return remedyAt ? { text, remedy: text.slice(remedyAt) } : withMarkedRemedy(text);
+}
+
+/** Returns what a program has reported, from the log's reason for a failed move. Any other reason stays as it is. */
+export function errorInReason(reason: string): string {
+  return reason.replace(/^its move to \S+ failed: /, '');
 }

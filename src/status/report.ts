@@ -16,12 +16,17 @@ import type { ServiceState } from '../core/state/service-states.js';
 import type { ClusterOptions, RequestedState } from '../core/state/settings.js';
 import type { Incident } from '../incidents/story.js';
 import type { KeeperState, Protection, SecondaryWatchdog } from '../ports/watchdog.js';
+import type { Activity } from './activity.js';
+import type { Condition } from './condition.js';
 import type { DrbdStatus } from './drbd.js';
 import type { EventCounts } from './event-counts.js';
+import type { ClusterProblem } from './problems/cluster-problem.js';
 
 export interface NodeStatus {
   readonly nodeId: number;
   readonly name: string;
+  /** It sums up the fields below. */
+  readonly condition: Condition;
   /**
    * The node as the manager sees it. `unknown`: unreachable. `fence`: lost, and about to be fenced. `fenced`: proved to
    * run nothing, and not back yet. `released`: shut down cleanly, or isolated after stopping its resources. `gone`: no
@@ -127,6 +132,8 @@ export interface DoctorFinding extends HostFinding {
 
 export interface ServiceStatus {
   readonly sid: string;
+  /** What it is doing. It sums up the fields below, and the state of its node. */
+  readonly activity: Activity;
   readonly state: string;
   readonly requested: RequestedState;
   readonly group: string | null;
@@ -142,6 +149,8 @@ export interface ServiceStatus {
   readonly isUnknown?: true;
   /** It runs, but its health probe has not succeeded yet, or its start delay is not over. Absent if not. */
   readonly isWarmingUp?: true;
+  /** It runs, but is paused, by an operator or an I/O error. Absent if not. */
+  readonly isPaused?: true;
   /** It has crashed or failed its health probe, and is about to be restarted on its node. Absent if not. */
   readonly hasFailed?: true;
   /** Absent if it requires nothing. */
@@ -275,6 +284,10 @@ export interface LossReport {
 export interface Warning extends Problem {
   /** It is stable, and holdfast-warnings(7) lists it. `unknown` in the answer of an older agent. */
   readonly code: string;
+  /** At most 80 characters. */
+  readonly title: string;
+  /** The node that has the fault. Absent if it is this one, or none in particular. */
+  readonly node?: string;
   /** The nodes, resources or fence devices that it is about. Empty if it is about the whole cluster. */
   readonly subjects: readonly string[];
   /** Wall clock; null if it is muted for good. Absent if it is not muted. */
@@ -372,13 +385,18 @@ export interface StatusReport {
   /** The resources for which Holdfast promotes DRBD. Absent if there are none. */
   readonly drbd?: readonly DrbdStatus[];
   /** Unacknowledged failures, oldest first. */
-  readonly incidents: readonly Pick<Incident, 'id' | 'beganMs' | 'endedMs' | 'title' | 'outcome'>[];
+  readonly incidents: readonly Pick<
+    Incident,
+    'id' | 'beganMs' | 'endedMs' | 'title' | 'outcome' | 'node' | 'resources'
+  >[];
   /** The HA manager that is in charge of a Proxmox VE cluster. Absent on other hosts. */
   readonly proxmox?: ProxmoxManager;
   /** Must be shown with every status. */
   readonly warnings: readonly Warning[];
   /** Those that an operator has muted. They are not among `warnings`. */
   readonly mutedWarnings: readonly Warning[];
+  /** All that is wrong, with one entry for each cause. The gravest comes first. */
+  readonly problems: readonly ClusterProblem[];
   readonly nodes: readonly NodeStatus[];
   /** The lossy links. `lost` is the fraction of lost messages, 0 to 1, in the worse direction. */
   readonly badLinks: readonly { readonly nodes: readonly [string, string]; readonly lost: number }[];
@@ -405,7 +423,16 @@ export interface StatusReport {
 }
 
 /** The part of the status that is cheap to build, however many resources there are. */
-export type StatusSummary = Omit<StatusReport, 'nodes' | 'badLinks' | 'services' | 'rulesDropped'>;
+export type StatusSummary = Omit<StatusReport, 'problems' | 'nodes' | 'badLinks' | 'services' | 'rulesDropped'>;
+
+export type ServiceFacts = Omit<ServiceStatus, 'activity'>;
+export type NodeFacts = Omit<NodeStatus, 'condition'>;
+
+/** The status before `interpreted` has summed it up. */
+export interface StatusFacts extends Omit<StatusReport, 'problems' | 'nodes' | 'services'> {
+  readonly nodes: readonly NodeFacts[];
+  readonly services: readonly ServiceFacts[];
+}
 
 export interface IsolationStatus {
   /**

@@ -1,8 +1,9 @@
 /** Counts the resources that should run, and how many of them do, in the same way for every display. */
 
-import type { NodeStatus, ServiceStatus, StatusReport } from './report.js';
+import type { NodeFacts, NodeStatus, ServiceFacts, ServiceStatus, StatusFacts, StatusReport } from './report.js';
 
-type Known = Pick<StatusReport, 'nodes' | 'services' | 'options'> & Partial<Pick<StatusReport, 'disarm' | 'shutdown'>>;
+type Surroundings = Pick<StatusFacts, 'nodes' | 'options'> & Partial<Pick<StatusFacts, 'disarm' | 'shutdown'>>;
+type Known = Surroundings & Pick<StatusReport, 'services'>;
 
 export interface Running {
   /** The number of resources that should run, without the unmonitored ones. */
@@ -44,9 +45,13 @@ export function isRunning({ state, running }: Pick<ServiceStatus, 'state' | 'run
 }
 
 function runs(service: ServiceStatus, report: Known): boolean {
-  const at = report.nodes.find(({ name }) => name === service.node);
-  const isKnown = !isOutdated(service, report) || (at !== undefined && isKept(at, report));
-  return isRunning(service) && isKnown && service.isUnknown !== true;
+  return isRunning(service) && isCertain(service, report);
+}
+
+/** True if the resource's node is heard, or known to keep it running, and can tell its state. */
+export function isCertain(service: ServiceFacts, report: Surroundings): boolean {
+  if (service.isUnknown) return false;
+  return !isOutdated(service, report) || report.nodes.some((at) => at.name === service.node && isKept(at, report));
 }
 
 /** True if it has been started, and its dependants need not wait for it any more. */
@@ -60,7 +65,7 @@ export function isStarting(service: ServiceStatus): boolean {
 }
 
 /** True if the log shows the node as online, in maintenance or not. */
-export function isUp({ state }: NodeStatus): boolean {
+export function isUp({ state }: Pick<NodeStatus, 'state'>): boolean {
   return state === 'online' || state === 'maintenance';
 }
 
@@ -70,7 +75,7 @@ export function isHeardSince({ lastHeardAgoMs }: NodeStatus, { wallMs }: StatusR
 }
 
 /** True if a node is isolated but known to be alive, and keeps running its resources until its network is back. */
-export function isKept({ heardOnDiskOnly, unprotected }: NodeStatus, { options }: Pick<Known, 'options'>): boolean {
+export function isKept({ heardOnDiskOnly, unprotected }: NodeFacts, { options }: Pick<Known, 'options'>): boolean {
   return heardOnDiskOnly && (options.isolated === 'keep' || unprotected);
 }
 
@@ -88,7 +93,7 @@ export function isUnderWay(service: ServiceStatus, report: Known): boolean {
 }
 
 /** True if the state is only the last known one, because the resource's node or this node is isolated. */
-export function isOutdated({ node, state }: ServiceStatus, { nodes }: Known): boolean {
+export function isOutdated({ node, state }: ServiceFacts, { nodes }: Surroundings): boolean {
   const at = nodes.find(({ name }) => name === node);
   if (at === undefined || !['started', 'request_stop', 'migrate', 'relocate'].includes(state)) return false;
   return at.state === 'unknown' || at.state === 'fence' || at.lrm === 'unknown';

@@ -22,7 +22,7 @@ import { isWitness } from '../core/node/members.js';
 import { linkReports } from '../core/node/pulses.js';
 import { risksOf } from '../core/node/risks.js';
 import { effectiveMsOf } from '../core/node/times.js';
-import { type Problem, problem, textsOf } from '../core/problem.js';
+import { aside, type Problem, problem, textsOf } from '../core/problem.js';
 import type { ClusterState, Disarm, NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
 import { configuredState, selfFences } from '../core/state/cluster-state.js';
 import { levelInStack } from '../core/state/dependencies.js';
@@ -40,6 +40,7 @@ import { lockTimes, lostSupplies, pauseOf } from './health.js';
 import { heartbeatDiskTimes } from './heartbeat-disk/report.js';
 import { heartbeatDiskStatus } from './heartbeat-disk/verdict.js';
 import { type BlockedByNode, presentProtection, type ReportInput } from './input.js';
+import { interpreted } from './interpretation.js';
 import { isolationOf } from './isolation.js';
 import { lossStatus } from './losses.js';
 import { failoverTimes, reportedDetails } from './node-details.js';
@@ -47,7 +48,9 @@ import { withDeviceTimes } from './quorum-device.js';
 import { reportBug } from './replicas.js';
 import type {
   LeaseStatus,
+  NodeFacts,
   NodeStatus,
+  ServiceFacts,
   ServiceStatus,
   StatusReport,
   StatusSummary,
@@ -60,6 +63,7 @@ import { versionStatus } from './upgrade.js';
 import { survivedStall } from './vm-nodes.js';
 import { countedVotes, unusableVotes, voteStatus } from './votes.js';
 import { badLinkStatus } from './warnings/nodes.js';
+import { warningTable } from './warnings/table.js';
 import { allWarnings } from './warnings/warnings.js';
 
 export function statusReport(input: ReportInput): StatusReport {
@@ -84,13 +88,14 @@ export function statusReport(input: ReportInput): StatusReport {
     .sort((a, b) => (a.sid < b.sid ? -1 : 1))
     .map((service) => serviceStatus(cluster, service, details));
   const nodes = cluster?.electorate.nodes ?? [];
-  return {
+  const facts = {
     ...statusSummary({ ...input, blocked: staying }, gaps),
     nodes: cluster === null ? [] : nodes.map(({ nodeId }) => nodeStatus(input, cluster, nodeId, staying)),
     badLinks: cluster === null ? [] : badLinkStatus(cluster, nowMs),
     services,
     rulesDropped: round?.input.rules.dropped ?? [],
   };
+  return interpreted(facts, warningTable);
 }
 
 /** The status runs much of the manager's code, and is needed most when that has a bug. `gaps` says what is missing. */
@@ -98,7 +103,7 @@ function orElse<Value>(fallback: Value, gaps: Problem[], compute: () => Value): 
   try {
     return compute();
   } catch (error) {
-    gaps[0] ??= problem(`this status is incomplete because of a bug (${error})`, reportBug);
+    gaps[0] ??= problem(`this status is incomplete because of a bug${aside(String(error))}`, reportBug, String(error));
     return fallback;
   }
 }
@@ -167,12 +172,14 @@ export function statusSummary(given: ReportInput, gaps: Problem[] = []): StatusS
 const mostUnseen = 20;
 
 function unseenIncidents({ incidents }: ReportInput): StatusReport['incidents'] {
-  return (incidents?.unseen(mostUnseen) ?? []).map(({ id, beganMs, endedMs, title, outcome }) => ({
+  return (incidents?.unseen(mostUnseen) ?? []).map(({ id, beganMs, endedMs, title, outcome, node, resources }) => ({
     id,
     beganMs,
     endedMs,
     title,
     outcome,
+    node,
+    resources,
   }));
 }
 
@@ -223,7 +230,7 @@ function leaseStatus(cluster: ClusterPart | null, nowMs: number): LeaseStatus {
   return { held: isHeld(lease, nowMs), remainingMs: Math.max(0, lease.deadlineMs - nowMs), leaseMs: lease.leaseMs };
 }
 
-function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, staying: BlockedByNode): NodeStatus {
+function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, staying: BlockedByNode): NodeFacts {
   const { node, nowMs } = input;
   const heartbeat = cluster.peers.get(nodeId)?.heartbeat ?? null;
   const heardMs = cluster.heartbeats.heardMs.get(nodeId);
@@ -293,7 +300,7 @@ function takeoverIn({ node, nowMs }: ReportInput, cluster: ClusterPart, nodeId: 
   return inMs === 0 && hypervisorsOf(node.log.committed, nodeId, record.bootId).length > 0 ? null : inMs;
 }
 
-function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, details: Details): ServiceStatus {
+function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, details: Details): ServiceFacts {
   const name = (nodeId: number | null): string | null =>
     nodeId === null || cluster === null ? null : nodeName(cluster.electorate, nodeId);
   const { order, state, comment, probePausedUntilMs = 0 } = service;
@@ -303,6 +310,7 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
   const isUnknown = isSought || reported(cluster, service, 'unseen') !== undefined;
   const hasFailed = reported(cluster, service, 'down') !== undefined;
   const isWarmingUp = whyUnready(cluster, service) !== null;
+  const isPaused = pauseOf(cluster?.peers.get(service.nodeId ?? 0)?.load?.supplies, service.sid) !== null;
   return {
     sid: service.sid,
     state,
@@ -317,6 +325,7 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
     node: name(service.nodeId),
     running: service.running && !isUnknown && !hasRebooted(cluster, service) && !hasFailed,
     ...(isWarmingUp && { isWarmingUp }),
+    ...(isPaused && { isPaused }),
     ...(hasFailed && { hasFailed }),
     ...(service.requires.length > 0 && { requires: service.requires }),
     ...(isUnknown && { isUnknown }),

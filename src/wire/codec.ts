@@ -283,7 +283,9 @@ const linkText = z.string().max(limits.obstacleText);
 const migrationLinks = z.object({
   login: z.exactOptional(z.object({ key: sshKey, hostKey: sshKey, address: shortText })),
   port: z.exactOptional(z.int().min(1).max(65_535)),
-  broken: z.array(z.object({ node: shortText, reason: linkText, remedy: linkText })).max(limits.members),
+  broken: z
+    .array(z.object({ node: shortText, reason: linkText, error: z.exactOptional(linkText), remedy: linkText }))
+    .max(limits.members),
 });
 const migrationRefusal = migrationBlocker.extend({
   targets: z.exactOptional(z.array(z.string().max(limits.text)).max(limits.members)),

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { metricsText } from '../../src/api/metrics.js';
 import { EventCounts } from '../../src/status/event-counts.js';
-import { healthyReport } from '../fixtures/agent/fake-agent-control.js';
+import { healthyReport, summedUp } from '../fixtures/agent/fake-agent-control.js';
 import { parseMetrics } from '../fixtures/agent/prometheus-text.js';
 
 const disk = { node: 'node1', state: 'ok', path: '/mnt/ha', id: 'a1', tookMs: 4, problem: null } as const;
@@ -49,7 +49,7 @@ const report = {
   warnings: [{ code: 'disarmed', subjects: [], about: 'watchdog', level: 'warning', text: '' } as const],
   losses: [{ node: 'node2', nowhere: ['vm:1'], lackingMemory: ['vm:2', 'vm:3'] }],
 };
-const text = metricsText(report, 1_700_000_000_000);
+const text = metricsText(summedUp(report), 1_700_000_000_000);
 const families = parseMetrics(text);
 
 t.test('the metrics have the values of the status, in base units', async (t) => {

@@ -7,6 +7,7 @@ import { renderResource } from '../../src/cli/resources/config.js';
 import { renderDecision, renderEvent } from '../../src/cli/status/decisions.js';
 import { renderExplanation } from '../../src/cli/status/explain.js';
 import { renderStatus } from '../../src/cli/status/render.js';
+import { renderOnTerminal } from '../../src/cli/status/terminal.js';
 import { renderTiming } from '../../src/cli/status/timing.js';
 import { defaultOptions } from '../../src/core/state/settings.js';
 import type { NodeStatus, ServiceStatus, StatusReport } from '../../src/status/report.js';
@@ -16,10 +17,12 @@ import {
   plainResource,
   someExplanation,
   somePreview,
+  summedUp,
 } from '../fixtures/agent/fake-agent-control.js';
 
 const service: ServiceStatus = {
   sid: 'ocf:web',
+  activity: 'running',
   state: 'started',
   requested: 'started',
   node: 'node1',
@@ -64,7 +67,7 @@ t.test('status names the nodes without a usable watchdog', async (t) => {
 });
 
 t.test('status of a node with faults', async (t) => {
-  const report: StatusReport = {
+  const report = summedUp({
     ...healthyReport,
     cluster: { ...healthyReport.cluster, quorate: false, votes: 1 },
     local: { nodeId: null, name: null, bootId: 'x' },
@@ -111,7 +114,7 @@ t.test('status of a node with faults', async (t) => {
       },
     ],
     services: [{ ...service, state: 'request_stop', requested: 'stopped', node: null, detail: 'stopping' }],
-  };
+  });
   t.same(renderStatus(report, plain, false), [
     'WARNING: waiting for nodes',
     'WARNING: no watchdog',
@@ -190,7 +193,7 @@ t.test('characters that change the direction of text are shown, not obeyed', asy
 t.test('control characters in names and messages are escaped', async (t) => {
   const evil = 'a\u001b[2J\u0007\n\u009bb\u007f';
   t.equal(printable(evil), 'a\\x1b[2J\\x07\\n\\x9bb\\x7f');
-  const report: StatusReport = {
+  const report = summedUp({
     ...healthyReport,
     leader: evil,
     warnings: [{ code: evil, subjects: [evil], about: 'quorum', level: 'problem', text: evil }],
@@ -211,7 +214,7 @@ t.test('control characters in names and messages are escaped', async (t) => {
       },
     ],
     rulesDropped: [{ ruleId: evil, reason: evil }],
-  };
+  });
   const place = { node: evil, state: evil };
   const preview = {
     refused: null,
@@ -262,7 +265,8 @@ t.test('control characters in names and messages are escaped', async (t) => {
     ].map((line) => line.replace(/^\t/, '')),
     ruleLine(reported, plain),
     ...renderPreview(preview, plain),
-    ...renderExplanation(explanation, plain),
+    ...renderExplanation(explanation, report.services[0], plain),
+    ...renderOnTerminal(report, plain, { rows: 99, columns: 80 }, true),
     renderDecision(decision, plain),
     renderEvent(event, plain),
   ];
@@ -396,12 +400,12 @@ t.test('nodes in maintenance, shutting down, lost and gone', async (t) => {
 });
 
 t.test('a disarmed cluster, and another scheduler', async (t) => {
-  const report: StatusReport = {
+  const report = summedUp({
     ...healthyReport,
     disarm: { mode: 'ignore', phase: 'disarmed' },
     options: { ...defaultOptions, scheduler: 'static' },
     rulesDropped: [{ ruleId: 'r', reason: 'too few nodes' }],
-  };
+  });
   const lines = renderStatus(report, plain, false);
   t.match(lines, {
     1: /^leader node1 .* - static load CRS$/,
@@ -483,7 +487,7 @@ t.test('groups, rules and options', async (t) => {
 });
 
 t.test('explanations and previews', async (t) => {
-  t.same(renderExplanation(someExplanation, plain), [
+  t.same(renderExplanation(someExplanation, service, plain), [
     'ocf:web: started on node1',
     '  it runs on node1 since 17',
     'node1: here',

@@ -7,8 +7,9 @@ import type { Preview } from '../../src/core/explain/preview.js';
 import { resourceSettings, settingDefaults } from '../../src/core/state/settings.js';
 import { changeFrom, settingRows, withChange } from '../../src/page/entered-settings.js';
 import { requestOf } from '../../src/page/requests.js';
-import { isHarmless, moveText, quietChanges } from '../../src/page/text/consequences.js';
+import { isHarmless } from '../../src/page/text/consequences.js';
 import { everything, found } from '../../src/page/text/resources.js';
+import { moveText, quietChanges } from '../../src/status/moves.js';
 import { plainResource } from '../fixtures/agent/fake-agent-control.js';
 
 const quiet: Preview = { refused: null, before: {}, after: {}, moves: [], unplaced: [], staying: [], warnings: [] };
@@ -38,7 +39,7 @@ t.test('only a change that interrupts nothing needs no confirmation', async (t) 
   t.notOk(isHarmless(maintenance, { ...homeless, after: { 'vm:1': { node: null, state: 'request_start' } } }));
   const ignored = { ...quiet, before: { 'vm:1': here }, after: { 'vm:1': { ...here, state: 'ignored' } } };
   t.notOk(isHarmless(maintenance, ignored), 'nothing would restart it');
-  t.same(quietChanges(ignored), ['vm:1 changes from started to ignored']);
+  t.same(quietChanges(ignored), [{ sid: 'vm:1', text: 'changes from started to ignored' }]);
   t.equal(moveText({ sid: 'vm:1', from: 'node1', to: null, how: 'stop', reason: '' }), 'stops on node1');
 });
 

@@ -5,15 +5,15 @@ import { liveView, type Outage, withOutagesOf } from '../../src/page/live.js';
 import { lifeOf } from '../../src/page/text/node-events.js';
 import { timeText } from '../../src/page/text/times.js';
 import type { Silence } from '../../src/page/view.js';
+import type { OlderStatus } from '../../src/status/interpretation.js';
 import type {
   AgentEvent,
   FenceDeviceStatus,
   IsolationStatus,
   LossReport,
   NodeStatus,
-  StatusReport,
 } from '../../src/status/report.js';
-import { healthyReport } from '../fixtures/agent/fake-agent-control.js';
+import { healthyReport, summedUp } from '../fixtures/agent/fake-agent-control.js';
 import { someNode as node, someService } from '../fixtures/page/live-page.js';
 
 const web = someService('ocf:web', 'node3');
@@ -21,7 +21,7 @@ const web = someService('ocf:web', 'node3');
 const placed = (sid: string, node: string | null) => ({ sid, node, lacksMemory: false, reason: 'no node has room' });
 
 function view(
-  status: Partial<StatusReport>,
+  status: Partial<OlderStatus>,
   events: readonly (readonly [number, AgentEvent['detail']])[] = [],
   silence: Silence | null = null,
   outages: readonly Outage[] = [],
@@ -30,7 +30,7 @@ function view(
   const numbered = events.map(([wallMs, detail], i) => ({
     ...{ number: i + 1, type: 'node', bootMs: 0, wallMs, level: 'info', text: `event ${i + 1}`, detail },
   })) as AgentEvent[];
-  const report: StatusReport = {
+  const report = summedUp({
     ...healthyReport,
     leader: 'node1',
     local: { nodeId: 1, name: 'node1', bootId: 'b1' },
@@ -38,7 +38,7 @@ function view(
     nodes: [node(1), node(2), node(3)],
     services: [web],
     ...status,
-  };
+  });
   const known = { rules: [], groups: [], tasks: [], explanation: null, configuration: null, isAdmin: true };
   return liveView({ status: report, events: numbered, outages, losses, ...known }, silence);
 }
@@ -258,7 +258,7 @@ t.test('nothing that is wrong is left out', async (t) => {
 t.test('all is well only if it is', async (t) => {
   const db = someService('ocf:db', 'node2');
   const stopped = someService('ocf:old', null, { state: 'stopped', requested: 'stopped' });
-  const said = (status: Partial<StatusReport>, silence: Silence | null = null) =>
+  const said = (status: Partial<OlderStatus>, silence: Silence | null = null) =>
     view(status, [], silence).story.headline;
   // A resource that is stopped on purpose is not counted.
   t.equal(said({ services: [web, db, stopped] }), 'All is well: 2 of 2 resources are running');
@@ -387,7 +387,7 @@ t.test('a shutdown of the cluster is not told as a failure', async (t) => {
 
 t.test('no failover is promised while Holdfast would not make one', async (t) => {
   const nodes = [node(1), node(2, { failover: { watchdogMs: 61_000, fenceDeviceMs: null } })];
-  const promised = (of: Partial<StatusReport>) => view({ nodes, ...of }).nodes[1]?.details.at(-1)?.lines[0]?.text;
+  const promised = (of: Partial<OlderStatus>) => view({ nodes, ...of }).nodes[1]?.details.at(-1)?.lines[0]?.text;
   t.match(promised({ proxmox: 'holdfast' }), /start elsewhere/);
   t.match(promised({ proxmox: 'proxmox' }), /not in charge/);
   t.match(promised({ shutdown: 'stopping' }), /is shut down/);

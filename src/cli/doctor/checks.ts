@@ -9,18 +9,22 @@ import type { HostFinding } from '../../core/protocol/messages.js';
 import { isHypervisor } from '../../core/state/fence-devices.js';
 import { counted, list, plural } from '../../core/text.js';
 import { isDebianDefault } from '../../host/corosync/conf.js';
+import type { MoveProblem } from '../../host/drivers/libvirt/checks/moves.js';
 import { systemdRemedy } from '../../host/watchdog/devices.js';
 import { doubleRunPrefix } from '../../incidents/double-runs.js';
+import { activityClause } from '../../status/activity.js';
 import { unprotectedCode, withoutKey } from '../../status/encryption.js';
 import { meaningOf } from '../../status/protection.js';
 import { aboutCorosyncConf } from '../../status/proxmox.js';
 import type { CheckedHost, DoctorFinding, StatusReport, Warning } from '../../status/report.js';
 import { isUnderWay, runningOf } from '../../status/running.js';
-import { protectionWarning } from '../../status/warnings/watchdog.js';
+import { noCluster } from '../../status/warnings/quorum.js';
+import { protectionWarning, watchdogCodeOf } from '../../status/warnings/watchdog.js';
 import { upgradeSentence } from '../cluster/upgrade.js';
 import type { WatchdogList } from '../watchdog/render.js';
 import { type CorosyncFacts, parseNeighbours } from './corosync-facts.js';
 import { type HypervisorFacts, hasVmNodes, stallNote, votesOnOneHost, whyHostsAreUnknown } from './hypervisors.js';
+import { afterMutes, asNotes, asWarnings, type Line, withCode } from './lines.js';
 import { lockProblems } from './nfs-locks.js';
 import { missingChannel, missingDisk, missingFenceDevices, overrides, type SetupFacts, shorterBound } from './setup.js';
 
@@ -46,7 +50,7 @@ export interface Facts extends CorosyncFacts, SetupFacts, HypervisorFacts {
   /** The sleep modes that systemd allows on this node, such as `suspend`; null if logind does not answer. */
   readonly sleepModes: readonly string[] | null;
   /** See host/drivers/libvirt/checks/moves.ts. */
-  readonly moveProblems: readonly Line[];
+  readonly moveProblems: readonly MoveProblem[];
   /** Problems with the heartbeat disk of this node, see host/heartbeat-disk/storage-problems.ts. */
   readonly diskProblems: readonly Problem[];
   /** See start-guard.ts. Null if there are no VMs or containers to guard. */
@@ -62,8 +66,6 @@ export interface FileFacts {
 }
 
 export type Finding = Omit<DoctorFinding, 'survives'>;
-
-type Line = readonly [Warning['level'], Problem & Pick<Finding, 'missing' | 'code' | 'isMuted'>];
 
 interface Check {
   readonly name:
@@ -113,22 +115,18 @@ function hasOtherNodes({ nodes }: StatusReport): boolean {
   return nodes.filter(({ state }) => state !== 'gone').length > 1;
 }
 
-function asLines(level: Line[0], found: Line[1] | readonly Line[1][] | null): Line[] {
-  return [found ?? []].flat().map((each) => [level, each]);
-}
-
 export const checks: Readonly<Record<string, readonly Check[]>> = {
   Daemons: [
     {
       name: 'agent',
       needsNoCluster: true,
       good: ({ status }) => `holdfastd ${status?.version} is running`,
-      find: ({ agentProblems }) => asLines('problem', agentProblems),
+      find: ({ agentProblems }) => asWarnings('agent-unreachable', agentProblems),
     },
     {
       name: 'corosync',
       good: () => 'corosync is running',
-      find: (facts) => asLines('problem', corosyncProblem(facts)),
+      find: (facts) => checkCorosync(facts),
     },
     {
       name: 'boot',
@@ -138,7 +136,8 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       find: ({ unitState }) => {
         if (unitState === null || unitState === 'enabled') return [];
         const state = unitState === '' ? 'there is no holdfast.service' : `holdfast.service is ${unitState}`;
-        return [['warning', problem(`nothing starts the agent at boot (${state})`, "run 'systemctl enable holdfast'")]];
+        const cause = `nothing starts the agent at boot (${state})`;
+        return asWarnings('agent-not-enabled', problem(cause, "run 'systemctl enable holdfast'"));
       },
     },
   ],
@@ -163,7 +162,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       name: 'times',
       good: () => 'a failover takes no longer than configured',
       unknown: withoutCorosync,
-      find: (facts) => asLines('note', runsResources(facts) ? shorterBound(facts) : []),
+      find: (facts) => asNotes(runsResources(facts) ? shorterBound(facts) : []),
     },
     { name: 'resets', good: () => 'all unexpected resets are acknowledged', unknown: withoutAgent },
   ],
@@ -192,8 +191,8 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
         const names = (status?.pulseDisk?.nodes ?? []).flatMap(({ node, state }) => (state === 'ok' ? [] : [node]));
         return names.length === 0 ? null : `no node confirms that it hears ${list(names)} through the disk`;
       },
-      find: (facts) => asLines('note', missingDisk(facts)),
-      findHere: ({ diskProblems }) => asLines('warning', diskProblems),
+      find: (facts) => asNotes(missingDisk(facts)),
+      findHere: ({ diskProblems }) => asWarnings('heartbeat-disk-unsafe', diskProblems),
     },
     {
       name: 'fence-devices',
@@ -209,8 +208,8 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       isNeeded: hasVmNodes,
       good: () => 'the cluster keeps its quorum if one hypervisor fails',
       unknown: whyHostsAreUnknown,
-      find: (facts) => asLines('warning', votesOnOneHost(facts)),
-      findHere: (facts) => asLines('note', runsResources(facts) ? stallNote(facts) : []),
+      find: (facts) => asWarnings('votes-on-one-host', votesOnOneHost(facts)),
+      findHere: (facts) => asNotes(runsResources(facts) ? stallNote(facts) : []),
     },
     {
       name: 'encryption',
@@ -258,21 +257,21 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       name: 'start-guard',
       isNeeded: (facts) => runsResources(facts) && facts.startGuardProblems !== null,
       good: () => 'the VMs and containers of other nodes cannot be started',
-      find: ({ startGuardProblems }) => asLines('warning', startGuardProblems),
+      find: ({ startGuardProblems }) => asWarnings('start-guard-inactive', startGuardProblems),
     },
     {
       name: 'nfs-locks',
       isClusterWide: true,
       isNeeded: ({ status }) => status?.nodes.some(({ storage }) => storage?.some(({ locks }) => locks)) ?? false,
       good: () => 'the locks of a failed node expire with its NFS lease',
-      find: ({ status }) => lockProblems(status?.nodes ?? []),
+      find: ({ status }) => withCode('nfs-locks-kept', lockProblems(status?.nodes ?? [])),
     },
     {
       name: 'moves',
       isNeeded: (facts) => runsResources(facts) && facts.status?.proxmox === undefined,
       good: () => 'the nodes with VMs reach the others for live migration',
       unknown: withoutCorosync,
-      find: ({ moveProblems }) => moveProblems,
+      find: ({ moveProblems }) => withCode('migration-unready', moveProblems),
     },
   ],
   Hosts: [
@@ -282,26 +281,26 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       good: () => 'the cluster state can be stored, and is kept across a reset',
       remedy: 'free up space in stateDir, or repair its disk',
       unknown: withoutAgent,
-      find: ({ volatileWarning }) => asLines('warning', volatileWarning),
+      find: ({ volatileWarning }) => asWarnings('store-volatile', volatileWarning),
     },
     {
       name: 'notifications',
       good: () => "none has failed; 'holdfast notify test' tests them",
       unknown: withoutAgent,
-      find: (facts) => asLines('note', missingChannel(facts)),
+      find: (facts) => asNotes(missingChannel(facts)),
       remedy: "fix the channel, then run 'holdfast notify test'",
     },
     {
       name: 'configuration',
       good: () => 'holdfast.conf overrides no cluster option',
       unknown: withoutAgent,
-      find: overrides,
+      find: (facts) => withCode('option-overridden', overrides(facts)),
     },
     {
       name: 'permissions',
       needsNoCluster: true,
       good: () => "only root can change the configuration and the store, or read corosync's key",
-      find: ({ files }) => files.flatMap((file) => asLines('problem', fileProblem(file))),
+      find: ({ files }) => files.flatMap((file) => asWarnings('file-permissions', fileProblem(file))),
     },
     {
       name: 'clock',
@@ -313,7 +312,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
           "it is not synchronized, so the timestamps in the nodes' logs do not match",
           "run 'timedatectl set-ntp true'",
         );
-        return isClockSynchronized === false ? [['warning', drift]] : [];
+        return asWarnings('clock-unsynchronized', isClockSynchronized === false ? drift : null);
       },
     },
   ],
@@ -338,10 +337,17 @@ export function diagnose(facts: Facts): readonly Finding[] {
       const { warnings = [], mutedWarnings = [] } = facts.status ?? {};
       const muted = mutedWarnings.map((each) => ({ ...each, level: 'note', isMuted: true }) as const);
       const reported = [...warnings, ...muted].filter(({ about }) => about === check.name);
+      // A running agent has some of these warnings itself.
+      const own = (lines: readonly Line[] = [], isLocal = false): Finding[] =>
+        lines
+          .filter(([, { code }]) => !reported.some((each) => each.code === code))
+          .map((line) =>
+            finding(afterMutes(line, isLocal || !check.isClusterWide ? [facts.name] : [], facts.status), isLocal),
+          );
       const found = [
         ...reported.map((warning) => finding([warning.level, warning], warning.isLocal === true)),
-        ...(check.find?.(facts) ?? []).map((line) => finding(line, false)),
-        ...(check.findHere?.(facts) ?? []).map((line) => finding(line, true)),
+        ...own(check.find?.(facts)),
+        ...own(check.findHere?.(facts), true),
       ];
       return found.some(rulesOutGood) ? found : [verdict(check, facts), ...found];
     });
@@ -369,14 +375,12 @@ function verdict({ name, good, unknown, isClusterWide }: Check, facts: Facts): F
 
 // ---- corosync ----
 
-function corosyncProblem({ status, neighbours, corosyncConf, confProblem }: Facts): Problem | null {
-  if (confProblem !== null) return confProblem;
-  if (corosyncConf !== null && isDebianDefault(corosyncConf))
-    return problem('this host is not in a cluster', "run 'holdfast cluster create', or 'holdfast cluster join'");
-  if (status !== null || neighbours !== null) return null;
-  return corosyncConf === null
-    ? problem('corosync has no configuration', 'create a cluster, or copy corosync.conf from another node')
-    : problem('corosync does not answer', "run 'systemctl start corosync', or check its journal");
+function checkCorosync({ status, neighbours, corosyncConf, confProblem }: Facts): Line[] {
+  if (confProblem !== null) return asWarnings('corosync-conf-invalid', confProblem);
+  const isRunning = neighbours !== null || status?.cluster.connected === true;
+  if (corosyncConf === null ? !isRunning : isDebianDefault(corosyncConf)) return asWarnings('no-cluster', noCluster);
+  const silence = problem('corosync does not answer', "run 'systemctl start corosync', or check its journal");
+  return asWarnings('corosync-unreachable', status === null && !isRunning ? silence : null);
 }
 
 export function linksOf({ corosyncConf }: CorosyncFacts): number {
@@ -391,19 +395,22 @@ function whyLinksAreUnknown({ corosyncConf, neighbours }: Facts): string | null 
   return missing > 0 ? `corosync cannot reach ${missing} of the other nodes` : null;
 }
 
+const checkCables = 'check the cables and switches';
+
 function checkLinks(facts: Facts): Line[] {
   const { status, corosyncConf } = facts;
   const lines: Line[] = [];
   const isolated = (status?.nodes ?? []).filter(({ heardOnDiskOnly }) => heardOnDiskOnly).map(({ name }) => name);
   if (isolated.length > 0) {
-    lines.push(['problem', problem(`all links to ${list(isolated)} are down`, 'check the cables and switches')]);
+    lines.push(...asWarnings('link-down', problem(`all links to ${list(isolated)} are down`, checkCables), 'problem'));
   } else if (status?.cutOff) {
     // Corosync may still list its neighbours, or a node may not write to the disk.
-    lines.push(['problem', problem(`all links of ${facts.name} are down`, 'check the cables and switches')]);
+    lines.push(...asWarnings('link-down', problem(`all links of ${facts.name} are down`, checkCables), 'problem'));
   }
   if (corosyncConf !== null && !isDebianDefault(corosyncConf) && linksOf(facts) < 2) {
     const text = 'corosync has a single link, so one cable or switch failure can isolate a node';
-    lines.push(['warning', problem(text, 'add a second network (ring1_addr in corosync.conf)')]);
+    const remedy = "add a second network with 'holdfast cluster add-link'; on a bond, run 'holdfast mute single-link'";
+    lines.push(...asWarnings('single-link', problem(text, remedy)));
   }
   return lines;
 }
@@ -411,7 +418,7 @@ function checkLinks(facts: Facts): Line[] {
 function brokenLinks({ neighbours }: Facts): Line[] {
   const pairs = parseNeighbours(neighbours ?? '')?.broken ?? [];
   if (pairs.length === 0) return [];
-  return [['warning', problem(`corosync has no connection ${list(pairs)}`, 'check that network')]];
+  return asWarnings('link-down', problem(`corosync has no connection ${list(pairs)}`, 'check that network'));
 }
 
 function checkFenceDevices(facts: Facts): Line[] {
@@ -428,7 +435,7 @@ function checkFenceDevices(facts: Facts): Line[] {
       addresses.some((address) => networkOf(address) === networkOf(ip))
     );
   });
-  const lines = asLines('note', missingFenceDevices(facts));
+  const lines = asNotes(missingFenceDevices(facts));
   if (shared.length > 0) {
     const text = `corosync and the ${plural(shared.length, 'fence device')} ${list(shared.map(({ id }) => id))} seem to share a network, so both may fail together`;
     lines.push(['note', problem(text, 'connect the devices to a different switch if you can')]);
@@ -436,11 +443,9 @@ function checkFenceDevices(facts: Facts): Line[] {
   return lines;
 }
 
-function checkEncryption({ status, corosyncConf }: Facts): Line[] {
+function checkEncryption({ corosyncConf }: Facts): Line[] {
   if (corosyncConf === null || corosyncConf.isAuthenticated || isDebianDefault(corosyncConf)) return [];
-  // A running agent has its own warning about this.
-  const reported = [...(status?.warnings ?? []), ...(status?.mutedWarnings ?? [])];
-  return reported.some(({ code }) => code === unprotectedCode) ? [] : [['warning', withoutKey]];
+  return asWarnings(unprotectedCode, withoutKey);
 }
 
 // ---- the watchdog ----
@@ -455,17 +460,29 @@ function checkWatchdog({
   watchdogs: { watchdogs, choice, notes: remarks, unloadedDrivers = [] },
   rivals,
 }: Facts): Line[] {
-  const lines: Line[] = remarks.map((remark) => ['warning', problem(remark)]);
+  const lines = asWarnings(
+    'watchdog-contended',
+    remarks.map((remark) => problem(remark)),
+  );
   if (choice === null) return lines;
   const { device, protection, remedy, holder, holderRemedy } = choice;
   const cause = choice.problem === null ? (choice.caveat ?? null) : { text: choice.problem, ...(remedy && { remedy }) };
   // A running agent has its own warning about this.
   const warning = status === null ? protectionWarning(protection, device, cause) : null;
-  if (warning !== null) lines.push([meaningOf(protection).kind === 'protected' ? 'warning' : 'problem', warning]);
+  lines.push(...asWarnings(watchdogCodeOf(protection), warning));
   if (protection === 'protected (not by hardware)')
     lines.push(...unloadedDrivers.map(({ module: _, ...found }): Line => ['note', found]));
-  if (holder !== null) lines.push(['problem', { text: holder, ...(holderRemedy && { remedy: holderRemedy }) }]);
-  else lines.push(...rivals.map((rival): Line => ['warning', prefixed(`${device} is free, but `, rivalTexts[rival])]));
+  if (holder !== null)
+    lines.push(
+      ...asWarnings('watchdog-contended', { text: holder, ...(holderRemedy && { remedy: holderRemedy }) }, 'problem'),
+    );
+  else
+    lines.push(
+      ...asWarnings(
+        'watchdog-contended',
+        rivals.map((rival) => prefixed(`${device} is free, but `, rivalTexts[rival])),
+      ),
+    );
   if (watchdogs.some((each) => each.device === device && each.nowayout)) {
     const text = `${device} cannot be stopped, so this node is reset if its agent stops for more than 10 minutes`;
     lines.push(['note', problem(text, 'to avoid that, load the driver with nowayout=0')]);
@@ -478,7 +495,10 @@ function checkSleep({ sleepModes }: Facts): Line[] {
   if (sleepModes === null || sleepModes.length === 0) return [];
   const text = `systemd allows ${list(sleepModes)} here, and on resume this node's resources would briefly run twice`;
   const settings = 'AllowSuspend, AllowHibernation, AllowHybridSleep and AllowSuspendThenHibernate';
-  return [['warning', problem(text, `set ${settings} to no in /etc/systemd/sleep.conf.d, see systemd-sleep.conf(5)`)]];
+  return asWarnings(
+    'sleep-allowed',
+    problem(text, `set ${settings} to no in /etc/systemd/sleep.conf.d, see systemd-sleep.conf(5)`),
+  );
 }
 
 // ---- nodes and files ----
@@ -504,7 +524,7 @@ function checkNodes({ status, hosts }: Facts): Line[] {
       ...(storeOk === false ? [problem(`${name} cannot write to its disk`, 'free up space there, or repair it')] : []),
     ];
   });
-  return asLines('warning', faults);
+  return asWarnings('node-unchecked', faults);
 }
 
 function notChecked(host: CheckedHost): Problem {
@@ -516,7 +536,9 @@ function notChecked(host: CheckedHost): Problem {
 function checkDoubleRuns({ status }: Facts): Line[] {
   return (status?.incidents ?? [])
     .filter(({ id }) => id.startsWith(doubleRunPrefix))
-    .map(({ id, title }) => ['problem', problem(title, `when that is done, run 'holdfast incidents --ack ${id}'`)]);
+    .flatMap(({ id, title }) =>
+      asWarnings('double-run', problem(title, `when that is done, run 'holdfast incidents --ack ${id}'`)),
+    );
 }
 
 /** More lines than this would hide the others. */
@@ -527,16 +549,24 @@ function checkServices({ status }: Facts): Line[] {
   if (!status?.cluster.connected || !status.cluster.quorate) return [];
   const { missing } = runningOf(status);
   // Without the detail, which may contain parameter values: this output often goes to a log.
-  const lines = missing.slice(0, maxServices).map((service): Line => {
-    const { sid, state, node } = service;
-    const where = node === null ? '' : ` on ${node}`;
-    const text = `${sid} should be running, but is not (${state}${where})`;
-    return [isUnderWay(service, status) ? 'warning' : 'problem', problem(text, `run 'holdfast explain ${sid}'`)];
+  const lines = missing.slice(0, maxServices).flatMap((service) => {
+    const { sid } = service;
+    const found = problem(`${sid} should be running, but ${activityClause(service)}`, `run 'holdfast explain ${sid}'`);
+    return asWarnings(isUnderWay(service, status) ? 'resource-starting' : 'resource-down', {
+      ...found,
+      subjects: [sid],
+    });
   });
   const more = missing.length - maxServices;
   if (more <= 0) return lines;
   const rest = `${counted(more, 'more resource')} should be running, but ${plural(more, 'is', 'are')} not`;
-  return [...lines, ['problem', problem(rest, "see 'holdfast status'")]];
+  return [
+    ...lines,
+    ...asWarnings('resource-down', {
+      ...problem(rest, "see 'holdfast status'"),
+      subjects: missing.slice(maxServices).map(({ sid }) => sid),
+    }),
+  ];
 }
 
 function checkVersions({ status }: Facts): Line[] {
@@ -546,9 +576,8 @@ function checkVersions({ status }: Facts): Line[] {
   if (labels.length < 2) return [];
   const nodesWith = (label: string) => heard.filter((node) => labelOf(node) === label).map(({ name }) => name);
   const texts = labels.map((label) => `${label} on ${list(nodesWith(label))}`);
-  return [
-    ['warning', problem(`the agents have different versions (${texts.join('; ')})`, 'upgrade all nodes to the newest')],
-  ];
+  const cause = `the agents have different versions (${texts.join('; ')})`;
+  return asWarnings('versions-differ', problem(cause, 'upgrade all nodes to the newest'));
 }
 
 const writableByOthers = 0o022;

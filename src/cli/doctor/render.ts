@@ -55,9 +55,10 @@ function summaryOf(findings: readonly Finding[]): string {
 }
 
 export function renderFinding(finding: Finding | Outlook, paint: Paint): readonly string[] {
-  const { check, level, text, remedy, missing, isMuted } = finding;
+  const { check, level, text, remedy, missing, code, isMuted } = finding;
+  const label = code === undefined ? '' : ` ${paint('faint', `[${printable(code)}]`)}`;
   const kind = missing ? 'missing' : isMuted ? 'muted' : level;
   const [mark, tone] = marks['survives' in finding ? finding.survives : kind];
-  const line = `${paint(tone, mark)}${' '.repeat(markWidth - mark.length)}${printable(check)}: ${printable(text)}`;
+  const line = `${paint(tone, mark)}${' '.repeat(markWidth - mark.length)}${printable(check)}: ${printable(text)}${label}`;
   return remedy === null ? [line] : [line, `${' '.repeat(markWidth)}-> ${printable(remedy)}`];
 }

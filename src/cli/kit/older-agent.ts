@@ -8,6 +8,7 @@ import { packageVersion } from '../../api/version.js';
 import { HoldfastError } from '../../core/errors.js';
 import type { Problem } from '../../core/problem.js';
 import { problem } from '../../core/problem.js';
+import { reinterpreted } from '../../status/interpretation.js';
 import type { Warning } from '../../status/report.js';
 
 /** The first release of `oldestVersion`. Today's agent cannot take over from an older one while resources are running. */
@@ -66,7 +67,8 @@ type Completions<Answers> = { readonly [Path in keyof Answers]?: (answer: Answer
 export const readCompletions: Completions<Reads> = {
   '/v1/status': (report) => {
     const restart = olderAgentProblem('may report less');
-    const warning: Warning = { code: 'unknown', subjects: [], about: 'agent', level: 'warning', ...restart };
-    return { ...report, warnings: [...report.warnings, warning] };
+    const title = 'The agent has to be restarted';
+    const warning: Warning = { code: 'unknown', title, subjects: [], about: 'agent', level: 'warning', ...restart };
+    return reinterpreted({ ...report, warnings: [...report.warnings, warning] });
   },
 };

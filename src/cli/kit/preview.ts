@@ -3,7 +3,10 @@
 import type { ListPreview } from '../../control/changes/change-planner.js';
 import { sentenceOn } from '../../core/explain/blocked.js';
 import type { PreviewedMove } from '../../core/explain/forecast.js';
-import type { Place, Preview } from '../../core/explain/preview.js';
+import type { Preview } from '../../core/explain/preview.js';
+import { counted } from '../../core/text.js';
+import { moveText, quietChanges } from '../../status/moves.js';
+import { table } from './format.js';
 import { type Paint, printable } from './output.js';
 
 export function renderPreview(preview: Preview, paint: Paint): readonly string[] {
@@ -26,36 +29,34 @@ export function renderListPreview(
 
 export function previewLines(preview: Preview, paint: Paint): readonly string[] {
   if (preview.unchanged) return ['it is already as requested, so nothing would change'];
-  const { before, after, moves, unplaced, staying, warnings } = preview;
-  const sids = [...new Set([...Object.keys(before), ...Object.keys(after)])].sort();
-  const changed = sids.map((sid) => `  ${printable(sid)}: ${placeOf(before[sid])} -> ${placeOf(after[sid])}`);
+  const { moves, interrupted = [], unplaced, staying, warnings } = preview;
+  const quiet = quietChanges(preview).map(({ sid, text }) => `  ${printable(`${sid} ${text}`)}`);
   return [
-    ...(moves.length === 0 ? ['no resource would move'] : ['this would happen:', ...moves.map(moveLine)]),
-    ...(changed.length === 0 ? [] : ['before and after:', ...changed]),
-    ...interruptionLines(preview, paint),
     ...unplaced.map(({ sid, reason }) => `${paint('bad', 'NO NODE')} for ${printable(sid)}: ${printable(reason)}`),
+    ...(moves.length === 0 ? ['no resource would move'] : moveLines(moves, interrupted, paint)),
+    ...quiet,
     ...staying.map((each) => `${paint('bad', 'BLOCKED:')} ${printable(sentenceOn(each, each.node).text)}`),
     ...warnings.map((warning) => `${paint('notable', 'WARNING:')} ${printable(warning)}`),
   ];
 }
 
-function interruptionLines({ moves, interrupted }: Preview, paint: Paint): string[] {
-  if (interrupted === undefined) return [];
-  const kept = moves.flatMap(({ sid, how }) => (how === 'migrate' || how === 'adopt' ? sid : []));
-  const spared = [...new Set(kept)].filter((sid) => !interrupted.includes(sid));
+/** The interruptions come first. Within each part, the moves keep their order. */
+export function moveLines(moves: readonly PreviewedMove[], interrupted: readonly string[], paint: Paint): string[] {
+  const stopped = new Set(interrupted);
+  const part = (heading: string, some: readonly PreviewedMove[]): string[] => {
+    const rows = some.map((move) => [move.sid, moveText(move), move.reason].map(printable));
+    return some.length === 0
+      ? []
+      : [heading, ...table(['RESOURCE', 'WHAT HAPPENS', 'WHY'], rows, paint).map((row) => `  ${row}`)];
+  };
   return [
-    ...(interrupted.length === 0 ? [] : [`${paint('notable', 'interrupted:')} ${printable(interrupted.join(', '))}`]),
-    ...(spared.length === 0 ? [] : [`not interrupted: ${printable(spared.join(', '))}`]),
+    ...part(
+      paint('notable', `${counted(stopped.size, 'resource')} would be interrupted:`),
+      moves.filter(({ sid }) => stopped.has(sid)),
+    ),
+    ...part(
+      stopped.size === 0 ? 'no resource would be interrupted:' : 'without an interruption:',
+      moves.filter(({ sid }) => !stopped.has(sid)),
+    ),
   ];
-}
-
-export function moveLine({ sid, from, to, how, reason, isDelayed, isPending }: PreviewedMove): string {
-  const way = from === null || to === null ? (to ?? from ?? '') : `${from} -> ${to}`;
-  const when = `${isDelayed ? ', minutes later' : ''}${isPending ? ', instead of on another node' : ''}`;
-  return `  ${how} ${printable(sid)} ${printable(way)}${when} (${printable(reason)})`;
-}
-
-function placeOf(at: Place | undefined): string {
-  if (at === undefined) return 'none';
-  return printable(at.node === null ? at.state : `${at.node} ${at.state}`);
 }

@@ -4,24 +4,27 @@ import { stackNamed } from '../../control/changes/stacks.js';
 import { HoldfastError } from '../../core/errors.js';
 import type { CandidateNode, Explanation } from '../../core/explain/explanation.js';
 import { consequenceOf } from '../../core/log/usable-votes.js';
-import type { LossReport } from '../../status/report.js';
+import { activityClause } from '../../status/activity.js';
+import type { LossReport, ServiceStatus } from '../../status/report.js';
 import type { CommonOptions } from '../kit/agent-client.js';
-import { ask, printAnswer, show } from '../kit/answers.js';
-import { section } from '../kit/format.js';
+import { ask, printAnswer } from '../kit/answers.js';
+import { table } from '../kit/format.js';
 import { type ExitCode, exitCodes, type Paint, paintFor, printable, type Tone } from '../kit/output.js';
-import { moveLine } from '../kit/preview.js';
+import { moveLines } from '../kit/preview.js';
 import { withStacks } from '../kit/service-names.js';
 
-export async function explain(sid: string, options: CommonOptions): Promise<ExitCode> {
-  const render = (explanation: Explanation) => renderExplanation(explanation, paintFor());
-  const path = '/v1/resources/{sid}/explanation';
-  if (stackNamed(sid) === null) {
-    await show(options, path, render, { name: sid });
-    return exitCodes.done;
-  }
-  const { services } = await ask(options.socket, '/v1/status');
-  const parts = await Promise.all(withStacks([sid], services).map((name) => ask(options.socket, path, { name })));
-  await printAnswer({ stack: stackNamed(sid), parts }, options.json, () =>
+export async function explain(sid: string, { socket, json }: CommonOptions): Promise<ExitCode> {
+  const { services } = await ask(socket, '/v1/status');
+  const stack = stackNamed(sid);
+  const names = stack === null ? [sid] : withStacks([sid], services);
+  const parts = await Promise.all(names.map((name) => ask(socket, '/v1/resources/{sid}/explanation', { name })));
+  const render = (part: Explanation) =>
+    renderExplanation(
+      part,
+      services.find((each) => each.sid === part.sid),
+      paintFor(),
+    );
+  await printAnswer(stack === null ? parts[0] : { stack, parts }, json, () =>
     parts.flatMap((part, at) => [...(at === 0 ? [] : ['']), ...render(part)]),
   );
   return exitCodes.done;
@@ -48,22 +51,27 @@ const suitabilityTones: Readonly<Record<CandidateNode['suitability'], Tone>> = {
   excluded: 'notable',
 };
 
-export function renderExplanation(explanation: Explanation, paint: Paint): readonly string[] {
-  const { sid, state, node, sentences, nodes } = explanation;
-  const place = ({ current, suitability }: CandidateNode) =>
-    current ? paint('good', 'here') : paint(suitabilityTones[suitability], suitability);
+/** @param service undefined if it was added after the status was read */
+export function renderExplanation(
+  explanation: Explanation,
+  service: ServiceStatus | undefined,
+  paint: Paint,
+): string[] {
+  const { sid, sentences, nodes } = explanation;
+  const rows = nodes.flatMap(({ name, current, suitability, sentences: own }) => {
+    const place = current ? paint('good', 'here') : paint(suitabilityTones[suitability], suitability);
+    const [first = '', ...others] = own.map(printable);
+    return [[printable(name), place, first], ...others.map((sentence) => ['', '', sentence])];
+  });
   return [
-    `${printable(sid)}: ${printable(state)}${node === null ? '' : ` on ${printable(node)}`}`,
+    printable(`${sid} ${service === undefined ? 'is being added' : activityClause(service)}.`),
     ...sentences.map((sentence) => `  ${printable(sentence)}`),
-    ...nodes.flatMap((each) => [
-      `${printable(each.name)}: ${place(each)}`,
-      ...each.sentences.map((sentence) => `  ${printable(sentence)}`),
-    ]),
+    ...(rows.length === 0 ? [] : ['', ...table(['NODE', 'CHOICE', 'WHY'], rows, paint)]),
   ];
 }
 
 export function renderLoss(report: LossReport, paint: Paint): readonly string[] {
-  const { node, isOutOfReach, endsQuorum, resources, moves = [], verdict } = report;
+  const { node, isOutOfReach, endsQuorum, resources, moves = [], interrupted = [], verdict } = report;
   if (isOutOfReach && resources.length === 0)
     return [`${printable(node)} is already unreachable, and has nothing left to fail over`];
   const ifItFailed = `if ${printable(node)} failed now`;
@@ -74,14 +82,14 @@ export function renderLoss(report: LossReport, paint: Paint): readonly string[] 
   }
   if (resources.length === 0 && !verdict?.onlyReplicas.length)
     return [`${ifItFailed}, nothing would need to fail over`];
-  const lines = resources.map(({ sid, node: target, lacksMemory, isDelayed, reason }) => {
-    const place = target === null ? paint('bad', 'NOWHERE') : `-> ${printable(target)}`;
+  const rows = resources.map(({ sid, node: target, lacksMemory, isDelayed, reason }) => {
+    const place = target === null ? paint('bad', 'NOWHERE') : printable(target);
     const lack = lacksMemory ? `${paint('notable', 'NOT ENOUGH MEMORY')}, ` : '';
-    return `${printable(sid)} ${place}${isDelayed ? ', minutes later' : ''} (${lack}${printable(reason)})`;
+    return [printable(sid), `${place}${isDelayed ? ', minutes later' : ''}`, lack + printable(reason)];
   });
   return [
-    ...section(`if ${node} failed now:`, lines),
-    ...(moves.length === 0 ? [] : ['on the other nodes:', ...moves.map(moveLine)]),
-    ...(verdict === undefined ? [] : [printable(verdict.text)]),
+    `${ifItFailed}${verdict === undefined ? '' : `, ${printable(verdict.text)}`}:`,
+    ...table(['RESOURCE', 'STARTS ON', 'WHY'], rows, paint).map((row) => `  ${row}`),
+    ...(moves.length === 0 ? [] : ['', 'this also affects the other nodes', ...moveLines(moves, interrupted, paint)]),
   ];
 }

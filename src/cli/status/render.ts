@@ -1,4 +1,4 @@
-/** The status as text. Its lines follow those of `ha-manager status`. */
+/** The status for scripts and for `--verbose`, one line for each thing. The lines follow those of `ha-manager status`. */
 
 import { counted, list, plural } from '../../core/text.js';
 import { meaningOf } from '../../status/protection.js';
@@ -28,15 +28,14 @@ export function renderStatus(report: StatusReport, paint: Paint, verbose: boolea
   ];
 }
 
-/** @param listed the resources that get a line */
-export function detailLines(report: StatusReport, paint: Paint, verbose: boolean, listed = report.services): string[] {
+function detailLines(report: StatusReport, paint: Paint, verbose: boolean): string[] {
   return [
     quorumLine(report, paint),
     leaderLine(report, paint),
     fencingLine(report, paint),
     ...countLine(report, paint),
     ...report.nodes.map((node) => lrmLine(node, report, paint, verbose)),
-    ...listed.map((service) => serviceLine(service, report, paint, verbose)),
+    ...report.services.map((service) => serviceLine(service, report, paint, verbose)),
     ...drbdLines(report.drbd ?? [], paint),
     ...report.rulesDropped.map(
       ({ ruleId, reason }) => `rule ${printable(ruleId)} (${paint('bad', 'NOT IN FORCE')}, ${printable(reason)})`,
@@ -54,7 +53,7 @@ export function detailLines(report: StatusReport, paint: Paint, verbose: boolean
 const maxMissing = 10;
 
 /** Names the resources that should be running but are not. */
-export function missingLines(report: StatusReport, paint: Paint): readonly string[] {
+function missingLines(report: StatusReport, paint: Paint): readonly string[] {
   // A node without quorum has only a stale state, and its resources may have failed over since.
   if (!report.cluster.quorate) {
     const remedy =
@@ -80,12 +79,12 @@ export function missingLines(report: StatusReport, paint: Paint): readonly strin
 const repeatedCodes: readonly string[] = ['proxmox-observing', 'disarmed', 'resource-unknown', 'node-unfenceable'];
 
 /** Also omits the warning about a reset if its incident is shown. */
-export function shownWarnings(report: StatusReport): readonly Warning[] {
+function shownWarnings(report: StatusReport): readonly Warning[] {
   const shown = shownUnseen(report).map(({ id }): unknown => id);
   return report.warnings.filter(({ code, incidentId }) => !repeatedCodes.includes(code) && !shown.includes(incidentId));
 }
 
-export function warningLine({ text }: Warning, paint: Paint): string {
+function warningLine({ text }: Warning, paint: Paint): string {
   return `${paint('notable', 'WARNING:')} ${printable(text)}`;
 }
 

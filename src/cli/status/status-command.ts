@@ -4,7 +4,7 @@ import { type Command, Option } from 'commander';
 import { splitList } from '../../core/state/settings.js';
 import { common, type Finish, flag, isHaManager } from '../kit/command-line.js';
 
-const verboseHelp = 'also show the load of the nodes and the cluster options';
+const verboseHelp = 'show the internals: quorum, leader, leases, watchdog, load and options';
 
 const collectLists = (text: string, earlier: readonly string[] = []): string[] => [...earlier, ...splitList(text)];
 
@@ -17,7 +17,7 @@ export function addStatusCommand(program: Command, finish: Finish): void {
     .addOption(isPve ? flag('verbose', verboseHelp) : new Option('--verbose', verboseHelp));
   if (!isPve) {
     command
-      .option('--all', 'list every resource, even if that does not fit on the terminal')
+      .option('--all', 'show every resource and problem, even if that does not fit on the terminal')
       .option('--node <node>', 'only resources on this node; may be repeated', collectLists)
       .option('--state <state>', 'only resources in this state, such as error; may be repeated', collectLists)
       .addOption(new Option('--sort <order>', 'the sort order of the resources').choices(['name', 'node', 'state']));

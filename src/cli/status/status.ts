@@ -10,7 +10,7 @@ import { type ExitCode, exitCodes, output, paintFor } from '../kit/output.js';
 import { sidsNamed, withStacks } from '../kit/service-names.js';
 import { renderManagerStatus } from '../proxmox/ha-manager.js';
 import { renderServices, renderStatus } from './render.js';
-import { renderOnTerminal } from './terminal.js';
+import { renderOnTerminal, renderPartOnTerminal } from './terminal.js';
 
 type SortOrder = 'name' | 'node' | 'state';
 
@@ -36,15 +36,12 @@ export async function status(filter: ServiceFilter, options: StatusOptions): Pro
   const paint = paintFor();
   const render = (): readonly string[] => {
     if (options.asHaManager) return renderManagerStatus(report, verbose);
-    if (isPart) return renderServices(report, paint, verbose);
     const { isTTY, rows, columns } = output.stdout;
-    if (!isTTY) return renderStatus(report, paint, verbose);
+    if (!isTTY || verbose) return (isPart ? renderServices : renderStatus)(report, paint, verbose);
     // A serial console may not know its size.
     const screen = { rows: rows || 24, columns: columns || 80 };
-    return renderOnTerminal(report, paint, screen, {
-      verbose,
-      listsAll: options.all === true || filter.sort !== undefined,
-    });
+    if (isPart) return renderPartOnTerminal(report, paint, screen);
+    return renderOnTerminal(report, paint, screen, options.all === true || filter.sort !== undefined);
   };
   await printAnswer(report, json, render);
   const isExposed = report.disarm === null && report.nodes.some(({ unprotected }) => unprotected);

@@ -1,122 +1,116 @@
 /**
- * The status on a terminal, where only the last lines stay visible. It ends with a verdict. If it does not fit, the
- * resources that are as requested are only counted, and the problems come last, the gravest at the bottom.
+ * The status on a terminal: the verdict, the problems, the nodes and the resources. Only the last lines stay visible, so
+ * if that does not fit, the resources that are as requested are only counted, and the problems and the verdict come last.
  */
 
-import { stripVTControlCharacters } from 'node:util';
-import type { ServiceStatus, StatusReport, Warning } from '../../status/report.js';
-import { isReady, isUnderWay, runningOf } from '../../status/running.js';
+import { counted } from '../../core/text.js';
+import { activities } from '../../status/activity.js';
+import type { ClusterProblem } from '../../status/problems/cluster-problem.js';
+import type { StatusReport } from '../../status/report.js';
 import { clusterVerdict } from '../../status/verdicts/cluster.js';
+import { drbdLines } from '../drbd/render.js';
+import { widthOf } from '../kit/format.js';
 import { type Paint, printable } from '../kit/output.js';
 import { renderUnseen } from './incidents.js';
-import { detailLines, missingLines, mutedLine, shownWarnings, warningLine } from './render.js';
+import { problemBlocks, titleLine } from './problems.js';
+import { mutedLine } from './render.js';
+import { isAsRequested, nodeTable, resourceTable } from './tables.js';
 
 export interface Screen {
   readonly rows: number;
   readonly columns: number;
 }
 
-export interface Detail {
-  readonly verbose: boolean;
-  /** The user has asked for every resource. */
-  readonly listsAll: boolean;
-}
-
 /** `status --state` lists the rest. */
 const maxListed = 10;
 
-export function renderOnTerminal(report: StatusReport, paint: Paint, screen: Screen, detail: Detail): string[] {
-  const verdict = verdictLine(report, paint);
-  const whole = [
-    ...warningLines(shownWarnings(report), paint, ['problem', 'warning', 'note']),
-    ...missingLines(report, paint),
-    ...renderUnseen(report, paint),
-    ...mutedLine(report, paint),
-    ...detailLines(report, paint, detail.verbose),
-    verdict,
-  ];
+type Block = readonly string[];
+
+/** @param listsAll the user has asked for everything, even if that does not fit */
+export function renderOnTerminal(report: StatusReport, paint: Paint, screen: Screen, listsAll: boolean): string[] {
+  const { problems, services } = report;
+  const blocks = problemBlocks(problems, paint, screen.columns);
+  // Debian's sample configuration makes a cluster of one, with a name that the host does not have.
+  if (problems.some(({ codes }) => codes.includes('no-cluster')) && services.length === 0) return spaced(blocks);
+  const verdict = [verdictLine(report, paint)];
+  const news = [...renderUnseen({ incidents: otherIncidents(report) }, paint), ...mutedLine(report, paint)];
+  const [nodes, resources] = [nodeTable(report, paint), resourceLines(report, paint)];
+  const whole = spaced([verdict, ...blocks, news, nodes, resources]);
   // The prompt takes a row.
-  if (heightOf(whole, screen) < screen.rows) return whole;
-  const hint = paint('faint', 'scroll up for more');
-  const groups = alarmsOf(report, paint);
-  const kept = chosen(groups, screen.rows - 1 - heightOf([hint, verdict], screen), screen);
-  const all = [...groups].reverse().flat();
-  const above = all.filter((line) => !kept.has(line));
-  return [
-    ...above,
-    ...shortDetails(report, paint, detail),
-    ...mutedLine(report, paint),
-    ...(above.length === 0 ? [] : [hint]),
-    ...all.filter((line) => kept.has(line)),
-    verdict,
-  ];
+  const fits = (lines: Block): boolean => heightOf(lines, screen) < screen.rows;
+  if (fits(whole)) return whole;
+  const short = listsAll ? resources : shortResourceLines(report, paint);
+  const shortened = spaced([verdict, ...blocks, news, nodes, short]);
+  if (fits(shortened)) return shortened;
+  const ending = (count: number): string[] =>
+    spaced([news, titlesOf(problems.slice(count), paint), ...blocks.slice(0, count).reverse(), verdict]);
+  let count = problems.length;
+  while (!listsAll && count > 1 && !fits(ending(count))) count--;
+  return spaced([short, nodes, ending(count)]);
 }
 
-function heightOf(lines: readonly string[], { columns }: Screen): number {
-  return lines.reduce((rows, line) => rows + Math.ceil(stripVTControlCharacters(line).length / columns), 0);
+/** Shows some of the resources, and the problems that concern them or the whole cluster. */
+export function renderPartOnTerminal(report: StatusReport, paint: Paint, { columns }: Screen): string[] {
+  const sids = new Set(report.services.map(({ sid }) => sid));
+  const isRelevant = ({ level, resources }: ClusterProblem): boolean =>
+    resources.length === 0 ? level === 'problem' : resources.some((sid) => sids.has(sid));
+  const part = { ...report, problems: report.problems.filter(isRelevant), drbd: [] };
+  const resources = sids.size === 0 ? ['no resource matches'] : resourceLines(part, paint);
+  return spaced([...problemBlocks(part.problems, paint, columns), resources]);
 }
 
-type Alarms = readonly [problems: string[], missing: string[], incidents: string[], warnings: string[]];
-
-function alarmsOf(report: StatusReport, paint: Paint): Alarms {
-  // The lines that repeat a warning may have scrolled off the screen.
-  const warnings = report.warnings.filter(
-    (each) => shownWarnings(report).includes(each) || (each.level !== 'note' && each.incidentId === undefined),
-  );
-  // Only the first ones are named, so those that are merely starting come last.
-  const services = [...report.services].sort((a, b) => Number(isUnderWay(a, report)) - Number(isUnderWay(b, report)));
-  const incidents = renderUnseen(report, paint);
-  return [
-    warningLines(warnings, paint, ['problem']),
-    [...missingLines({ ...report, services }, paint)],
-    [...incidents.slice(0, -1).reverse(), ...incidents.slice(-1)],
-    warningLines(warnings, paint, ['warning', 'note']),
-  ];
+function spaced(blocks: readonly Block[]): string[] {
+  return blocks.filter((block) => block.length > 0).flatMap((block, at) => (at === 0 ? block : ['', ...block]));
 }
 
-/** Returns the lines that stay visible. The grave kinds take turns, so that a flood of one does not hide the others. */
-function chosen([problems, missing, incidents, warnings]: Alarms, rows: number, screen: Screen): ReadonlySet<string> {
-  const turns = [problems, missing, incidents, warnings.slice(0, 1)]
-    .flatMap((lines) => lines.map((line, turn) => ({ line, turn })))
-    .sort((a, b) => a.turn - b.turn);
-  const kept: string[] = [];
-  for (const line of [...turns.map((each) => each.line), ...warnings.slice(1)]) {
-    if (kept.length > 0 && heightOf([...kept, line], screen) > rows) break;
-    kept.push(line);
-  }
-  return new Set(kept);
+function heightOf(lines: Block, { columns }: Screen): number {
+  return lines.reduce((rows, line) => rows + Math.max(1, Math.ceil(widthOf(line) / columns)), 0);
 }
 
-function shortDetails(report: StatusReport, paint: Paint, { verbose, listsAll }: Detail): string[] {
-  const missing = new Set(runningOf(report).missing);
-  const notable = report.services.filter((each) => !missing.has(each) && !isAsRequested(each)).slice(0, maxListed);
-  if (listsAll || notable.length === report.services.length) return detailLines(report, paint, verbose);
-  const drbd = report.drbd?.filter(({ replicas }) => replicas.some(({ state }) => state !== 'current')) ?? [];
-  return [
-    ...detailLines({ ...report, drbd }, paint, verbose, notable),
-    paint('faint', `${countsByNode(report, missing)} ('status --all' lists them)`),
-  ];
+function titlesOf(problems: readonly ClusterProblem[], paint: Paint): Block {
+  const titles = problems.map((problem) => titleLine(problem, paint)).reverse();
+  return titles.length === 0 ? [] : [...titles, paint('faint', "'holdfast status --all' shows these in full")];
 }
 
-function isAsRequested(service: ServiceStatus): boolean {
-  const { state, requested, detail, order, restarts } = service;
-  const isThere = requested === 'started' ? isReady(service) : state === 'stopped' || state === 'ignored';
-  return isThere && detail === null && order === null && !restarts;
-}
-
-function countsByNode({ nodes, services, cluster }: StatusReport, missing: ReadonlySet<ServiceStatus>): string {
-  const running = nodes.flatMap(({ name }) => {
-    const count = services.filter((each) => each.node === name && each.running && !missing.has(each)).length;
-    return count === 0 ? [] : `${count} on ${printable(name)}`;
+/** Leaves out those about the present problems. */
+function otherIncidents({ incidents, problems }: StatusReport): StatusReport['incidents'] {
+  const grave = problems.filter(({ level, codes }) => level === 'problem' || codes.includes('node-offline'));
+  const [nodes, sids] = [grave.map(({ node }) => node), new Set(grave.flatMap(({ resources }) => resources))];
+  return incidents.filter(({ node, resources, endedMs }) => {
+    const isOfNode = node !== null && endedMs === null && nodes.includes(node);
+    return !isOfNode && !resources.some((sid) => sids.has(sid));
   });
-  const stopped = services.filter(({ state }) => state === 'stopped').length;
-  const counts = [...running, ...(stopped === 0 ? [] : [`${stopped} stopped`])];
-  return `resources${cluster.quorate ? '' : ' (last known)'}: ${counts.join(', ') || 'none is running'}`;
 }
 
-function warningLines(all: readonly Warning[], paint: Paint, levels: readonly Warning['level'][]): string[] {
-  const ordered = levels.flatMap((wanted) => all.filter(({ level }) => level === wanted));
-  return ordered.map((warning) => `${warningLine(warning, paint)} ${paint('faint', `[${printable(warning.code)}]`)}`);
+function resourceLines(report: StatusReport, paint: Paint, listed = report.services): Block {
+  const { services, problems, cluster, drbd = [] } = report;
+  if (services.length === 0) return ["There are no resources yet. 'holdfast add --help' shows how to add one."];
+  const explained = new Set(problems.flatMap(({ resources, codes }) => (codes.some(hasDetail) ? resources : [])));
+  const stale = cluster.quorate
+    ? []
+    : [paint('faint', 'Without quorum, this node only knows where the resources last were.')];
+  const lagging = drbd.filter(({ replicas }) => replicas.some(({ state }) => state !== 'current'));
+  return [...resourceTable(listed, explained, paint), ...stale, ...drbdLines(lagging, paint)];
+}
+
+function hasDetail(code: string): boolean {
+  return ['node-offline', 'resource-down', 'resource-blocked', 'resource-unknown', 'resource-crashing'].includes(code);
+}
+
+function shortResourceLines(report: StatusReport, paint: Paint): Block {
+  const order = Object.keys(activities);
+  const notable = report.services
+    .filter((each) => !isAsRequested(each))
+    .sort((a, b) => order.indexOf(a.activity) - order.indexOf(b.activity));
+  const listed = new Set(notable.slice(0, maxListed));
+  const rest = report.services.filter((each) => !listed.has(each));
+  const counts = Object.entries(activities).flatMap(([activity, { words }]) => {
+    const count = rest.filter((each) => each.activity === activity).length;
+    return count === 0 ? [] : `${count} ${words}`;
+  });
+  const more = `${counted(rest.length, listed.size === 0 ? 'resource' : 'more resource')}: ${counts.join(', ')}`;
+  const hint = rest.length === 0 ? [] : [paint('faint', `${more}; 'holdfast status --all' lists them`)];
+  return [...resourceLines(report, paint, [...listed]), ...hint];
 }
 
 const verdictTones = { OK: 'good', ATTENTION: 'notable', PROBLEM: 'bad', UNKNOWN: 'bad' } as const;

@@ -12,7 +12,7 @@ import { attemptsLeft } from '../manager/services/moves.js';
 import { evictionOf } from '../placement/objections.js';
 import { situationOf } from '../placement/query.js';
 import { whyStuck } from '../placement/reasons.js';
-import { type Problem, problem } from '../problem.js';
+import { aside, type Problem, problem } from '../problem.js';
 import { isShutDown } from '../state/cluster-shutdown.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { lacksOnlyIgnored } from '../state/dependencies.js';
@@ -21,6 +21,8 @@ import { counted, durationText } from '../text.js';
 interface Cause {
   /** A clause that could follow "because". */
   readonly reason: string;
+  /** Why the last move has failed, in the words of the log. `reason` quotes it. */
+  readonly error?: string;
   /** What the operator can do about it, as a clause. Absent if it resolves by itself. */
   readonly remedy?: string | undefined;
   /** A failed move is retried within this time. */
@@ -140,9 +142,9 @@ function whyNotMoved(resource: ServiceRecord, round: Round): Cause | null {
   const isMoved = resource.state === 'started' && round.hostOf(resource)?.lrm.mode !== 'shutdown';
   const leftMs = isMoved ? backOffLeftMs(failed, round.input) : 0;
   if (cause !== null || leftMs === 0) return cause;
-  const reason = `its next move is delayed (${failed === resource ? '' : `${failed.sid}: `}${failed.reason})`;
-  const retryInS = Math.ceil(leftMs / 1_000);
-  return { reason, retryInS, ...(movesLive(failed, round.hostOf(failed)) && afterFailedMigration(failed, round)) };
+  const error = `${failed === resource ? '' : `${failed.sid}: `}${failed.reason}`;
+  const delay = { reason: `its next move is delayed${aside(error)}`, error, retryInS: Math.ceil(leftMs / 1_000) };
+  return { ...delay, ...(movesLive(failed, round.hostOf(failed)) && afterFailedMigration(failed, round)) };
 }
 
 /** Says whether the drain is going to restart a VM that fails to migrate, or leaves that to the operator. */
@@ -176,10 +178,10 @@ function whyErrorStays(resource: ServiceRecord, round: Round): Cause | null {
 }
 
 export function sentenceOn(blocked: BlockedResource, node: string): Problem {
-  const { sid, reason, remedy, retryInS, shortcut, restart } = blocked;
-  if (remedy !== undefined) return problem(`${sid} cannot leave ${node}, because ${reason}`, remedy);
+  const { sid, reason, error, remedy, retryInS, shortcut, restart } = blocked;
+  if (remedy !== undefined) return problem(`${sid} cannot leave ${node}, because ${reason}`, remedy, error);
   const wait = retryInS === undefined ? 'wait' : `wait for the next attempt within ${retryInS} s`;
   const cause = `${sid} cannot leave ${node} yet, because ${reason}`;
-  if (restart !== undefined) return problem(cause, `${wait}; it is restarted on another node ${restart}`);
-  return problem(cause, shortcut === undefined ? wait : `${wait}, or ${shortcut}`);
+  if (restart !== undefined) return problem(cause, `${wait}; it is restarted on another node ${restart}`, error);
+  return problem(cause, shortcut === undefined ? wait : `${wait}, or ${shortcut}`, error);
 }

@@ -26,6 +26,7 @@ import type { PlacementNode } from '../placement/context.js';
 import type { NodeSelection } from '../placement/placement.js';
 import { classOf, situationOf } from '../placement/query.js';
 import { type ConsideredNode, considerNodes } from '../placement/reasons.js';
+import { aside } from '../problem.js';
 import type { HeldService } from '../protocol/messages.js';
 import { isShutDown, shutDownReason } from '../state/cluster-shutdown.js';
 import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
@@ -39,7 +40,7 @@ export interface Explanation {
   readonly sid: string;
   readonly state: string;
   readonly node: string | null;
-  /** What is happening to the resource, why, and what comes next. */
+  /** Why the resource is in its state, and what comes next. The status says what it is doing. */
   readonly sentences: readonly string[];
   readonly nodes: readonly CandidateNode[];
 }
@@ -92,11 +93,12 @@ function present(resource: ServiceRecord, round: Round): Line[] {
   const waiting = whyWaiting(resource, round);
   const lost = isWanted(resource) ? round.lostRequirement(resource) : null;
   const blocked = whyBlocked(resource, round);
+  const happening = whatHappens(resource, round);
   return [
-    `${whatHappens(resource, round)}.`,
+    happening !== null && `${happening}.`,
     isHalted(round.input, resource) && 'It is paused on an I/O error.',
     blocked && `${sentenceOn({ sid: 'It', ...blocked }, round.nameOf(resource.nodeId)).text}.`,
-    `Reason in log entry ${uid}: ${reason}.`,
+    blocked?.error !== reason && `Its last change, in log entry ${uid}: ${reason}.`,
     waiting !== null && (!isMoving(state) || round.held.has(sid)) && `It is waiting because ${waiting}.`,
     lost !== null && lost !== waiting && `It cannot ${state === 'started' ? 'be started' : 'run'} now because ${lost}.`,
     requested !== 'started' && reason !== asRequested(resource) && `The requested state is ${requested}.`,
@@ -107,42 +109,39 @@ function isMoving(state: ServiceState): boolean {
   return state === 'migrate' || state === 'relocate';
 }
 
-function whatHappens(resource: ServiceRecord, round: Round): string {
+/** Returns null if the status says all that there is to say. */
+function whatHappens(resource: ServiceRecord, round: Round): string | null {
   const [host, target] = [round.nameOf(resource.nodeId), round.nameOf(resource.targetId)];
   const report = round.hostOf(resource)?.lrm;
   const detailIn = (listed?: readonly { readonly sid: string; readonly detail: string }[]): string | undefined =>
     listed?.find(({ sid }) => sid === resource.sid)?.detail;
   const [unseen, wait, down] = [report?.unseen, report?.storageWaits, report?.down].map(detailIn);
   if (unseen !== undefined && resource.state !== 'error')
-    return `It is assigned to ${host}, which cannot determine whether it is running (${unseen})`;
+    return `It is assigned to ${host}, which cannot determine whether it is running${aside(unseen)}`;
   if (wait !== undefined && resource.state !== 'error') return `It is waiting for its storage on ${host}: ${wait}`;
-  if (down !== undefined) return `It has stopped unexpectedly on ${host} (${down}), and will be restarted there`;
+  if (down !== undefined) return `It has stopped unexpectedly on ${host}${aside(down)}, and will be restarted there`;
   switch (resource.state) {
     case 'request_start':
     case 'request_start_balance':
-      return resource.hasVanished ? 'It is not known whether or where it is running' : 'It is waiting to be started';
+      return resource.hasVanished ? 'It is not known whether or where it is running' : null;
     case 'started':
       if (round.input.members.size === 0) return `It was last known to be on ${host}; this node is not in a view now`;
-      if (round.hostOf(resource) === undefined) return `It is assigned to ${host}, which is unreachable`;
-      return resource.running ? `It is running on ${host}` : `It is being started on ${host}`;
+      return round.hostOf(resource) === undefined ? `${host} is unreachable` : null;
     case 'request_stop':
-      return `It is being stopped on ${host}`;
     case 'stopped':
-      return 'It is stopped';
     case 'migrate':
-      return `It is being live-migrated from ${host} to ${target}`;
+    case 'freeze':
+      return null;
     case 'relocate':
       return `It is being stopped on ${host}, and will be started on ${target}`;
     case 'fence':
       return `${host} is lost and may still be running it, so no other node may start it yet`;
     case 'recovery':
-      return `It is no longer running on ${host}, and is waiting to be restarted`;
-    case 'freeze':
-      return `It is frozen in its current state on ${host}`;
+      return `It is no longer running on ${host}`;
     case 'error':
       return failure(resource, round);
     case 'ignored':
-      return 'It is unmanaged, so it is not known whether it is running';
+      return 'Holdfast does not know whether it is running';
   }
 }
 

@@ -354,7 +354,7 @@ export type ForwardedRequest =
     };
 
 /** `answer` is JSON. A newer agent may know more error codes. */
-export const nodeRecordKinds = ['resets', 'history', 'failed-starts'] as const;
+export const nodeRecordKinds = ['resets', 'history', 'failed-starts', 'warnings'] as const;
 export type NodeRecordKind = (typeof nodeRecordKinds)[number];
 
 export type ForwardedReply = { readonly answer: string } | { readonly code: string; readonly message: string };
@@ -445,7 +445,7 @@ export interface HostFinding {
   readonly remedy: string | null;
   /** What was never set up, such as `heartbeat disk`. Absent from other findings. */
   readonly missing?: string;
-  /** That of the agent's warning. Absent if the check itself has found it. */
+  /** See holdfast-warnings(7). Absent from a note, and in some findings of older nodes. */
   readonly code?: string;
   /** An operator has muted that warning, so its level is `note`. Absent if not. */
   readonly isMuted?: true;

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import type { ConfSummary } from '../../core/protocol/messages.js';
-import { type ConfNode, parseConf } from './conf.js';
+import { type ConfNode, isDebianDefault, parseConf } from './conf.js';
 import { decodeConf, parseSections, type Section } from './syntax.js';
 
 const sharedPath = /^(totem|nodelist|quorum)\./;
@@ -39,24 +39,34 @@ export function summaryOf(text: string): ConfSummary {
   return { version: parseConf(text).version, digest: digest.slice(0, 16) };
 }
 
-/** Returns a function that returns the latest summary, null if there is none, and has the file read again. */
-export function watchConf(path = confPath()): () => ConfSummary | null {
-  let [summary, isReading]: [ConfSummary | null, boolean] = [null, false];
+export interface WatchedConf {
+  /** Null if it cannot be read. */
+  readonly summary: ConfSummary | null;
+  /** The file is missing, or Debian's sample. */
+  readonly hasNoCluster: boolean;
+}
+
+/** Returns a function that returns what the file was when it was last read, and has it read again. */
+export function watchConf(path = confPath()): () => WatchedConf {
+  let [conf, isReading]: [WatchedConf, boolean] = [{ summary: null, hasNoCluster: false }, false];
   let known: Buffer | null = null;
   const read = async (): Promise<void> => {
     isReading = true;
     try {
       const bytes = await readFile(path);
-      if (known === null || !bytes.equals(known)) summary = summaryOf(decodeConf(bytes));
+      if (known === null || !bytes.equals(known)) {
+        const text = decodeConf(bytes);
+        conf = { summary: summaryOf(text), hasNoCluster: isDebianDefault(parseConf(text)) };
+      }
       known = bytes;
-    } catch {
-      [summary, known] = [null, null];
+    } catch (error) {
+      [conf, known] = [{ summary: null, hasNoCluster: (error as NodeJS.ErrnoException).code === 'ENOENT' }, null];
     }
     isReading = false;
   };
   void read();
   return () => {
     if (!isReading) void read();
-    return summary;
+    return conf;
   };
 }

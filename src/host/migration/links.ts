@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import type { MigrationLinks } from '../../core/migration-links.js';
+import type { BrokenLink, MigrationLinks } from '../../core/migration-links.js';
 import { migrationAddressIn } from '../../core/migration-network.js';
 import { limits } from '../../core/state/cluster-state.js';
 import { durationText } from '../../core/text.js';
@@ -48,7 +48,7 @@ interface Test {
   readonly endedMs: number;
 }
 
-type Broken = Omit<MigrationLinks['broken'][number], 'node'>;
+type Broken = Required<Omit<BrokenLink, 'node'>>;
 
 const passMs = 2_000;
 const hostMs = 30_000;
@@ -155,7 +155,9 @@ export class HostMigrationLinks {
     const port = isDirect ? await this.#port.listen() : null;
     const broken = (now.hasVms ? now.others : []).flatMap(({ name, bootId }) => {
       const found = bootId === null ? null : this.#whyBroken(name, bootId, now);
-      return found === null ? [] : { node: name, reason: cut(found.reason), remedy: cut(found.remedy) };
+      return found === null
+        ? []
+        : { node: name, reason: cut(found.reason), error: cut(found.error), remedy: cut(found.remedy) };
     });
     const report = { ...own, ...(port !== null && { port }), broken };
     if (!isDeepStrictEqual(report, this.#report)) this.#report = report;
@@ -180,7 +182,7 @@ export class HostMigrationLinks {
       if (test === null) return links.port === undefined ? null : this.#whyPortIsClosed(route, links.port, bootId);
       const remedy = `run "virsh --connect '${route.uri}' hostname" as root on ${now.node}, and fix what it reports`;
       if (test.failures >= leastFailures)
-        failures.push({ reason: `libvirt on ${node} is unreachable (${test.failure})`, remedy });
+        failures.push({ reason: `libvirt on ${node} is unreachable`, error: test.failure ?? '', remedy });
     }
     const [first = null] = failures.length === routes.length ? failures : [];
     const lacksLogin = first !== null && now.configured === '' && routes.length === 1;
@@ -191,8 +193,12 @@ export class HostMigrationLinks {
     const test =
       qemuHost && this.#test(qemuHost, `${bootId} ${port}`, delaysMs.port, () => whyUnreachable(qemuHost, port));
     if (!test || test.failures < leastFailures) return null;
-    const reason = `QEMU's port ${port} on ${qemuHost} is unreachable (${test.failure})`;
-    return { reason, remedy: "open QEMU's migration ports in its firewall, by default TCP 49152 to 49215" };
+    const reason = `QEMU's port ${port} on ${qemuHost} is unreachable`;
+    return {
+      reason,
+      error: test.failure ?? '',
+      remedy: "open QEMU's migration ports in its firewall, by default TCP 49152 to 49215",
+    };
   }
 
   /** Repeats the test in the background if it is due. Returns the last one if that has failed. */

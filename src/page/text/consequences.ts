@@ -1,7 +1,6 @@
 /** Describes the effect of a change, before the user makes it. */
 
 import type { Mutation } from '../../control/changes/table.js';
-import type { PreviewedMove } from '../../core/explain/forecast.js';
 import type { Place, Preview } from '../../core/explain/preview.js';
 import { list, plural } from '../../core/text.js';
 
@@ -36,30 +35,4 @@ export function summaryOf({ moves, interrupted = [] }: Preview): string {
     return sids.length === 0 ? [] : `${list(sids)} ${plural(sids.length, one, many)}`;
   });
   return clauses.length === 0 ? 'No resource stops, starts or moves.' : `${clauses.join('; ')}.`;
-}
-
-/** Follows the name of the resource. */
-export function moveText({ from, to, how }: PreviewedMove): string {
-  switch (how) {
-    case 'start':
-      return `starts on ${to}`;
-    case 'adopt':
-      return `is adopted on ${to}, where it is running`;
-    case 'stop':
-      return from === null ? 'stops' : `stops on ${from}`;
-    case 'migrate':
-      return `migrates from ${from} to ${to}, without an interruption`;
-    case 'relocate':
-      return `stops on ${from}, and starts on ${to}`;
-  }
-}
-
-/** Returns what changes without a move, for instance that a resource is no longer managed. */
-export function quietChanges({ before, after, moves }: Preview): readonly string[] {
-  const moved = new Set(moves.map(({ sid }) => sid));
-  return Object.entries(before).flatMap(([sid, place]) => {
-    const now = after[sid];
-    if (moved.has(sid) || !isInterrupted(place, now)) return [];
-    return [now === undefined ? `${sid} is no longer managed` : `${sid} changes from ${place.state} to ${now.state}`];
-  });
 }

@@ -10,9 +10,11 @@ export interface ClusterVerdict {
 }
 
 export function clusterVerdict(report: StatusReport): ClusterVerdict {
-  const { warnings, mutedWarnings, incidents, cluster, rulesDropped, nodes } = report;
+  const { problems, mutedWarnings, incidents, cluster, nodes } = report;
   const { wanted, missing, unmonitored } = runningOf(report);
-  const count = (level: Warning['level']): number => warnings.filter((each) => each.level === level).length;
+  // The absent nodes and the resources that are down have words of their own.
+  const others = problems.filter(({ codes: [code] }) => code !== 'node-offline' && code !== 'resource-down');
+  const count = (level: Warning['level']): number => others.filter((each) => each.level === level).length;
   const some = (number: number, one: string, many?: string): string[] =>
     number > 0 ? [counted(number, one, many)] : [];
   const absent = nodes.flatMap((node) => (isUp(node) || node.state === 'gone' ? [] : node.name));
@@ -21,20 +23,19 @@ export function clusterVerdict(report: StatusReport): ClusterVerdict {
     ...some(count('problem'), 'problem'),
     ...some(count('warning'), 'warning'),
     ...some(incidents.length, 'unacknowledged incident'),
-    ...some(rulesDropped.length, 'rule not in force', 'rules not in force'),
   ];
   const rest = [...open, ...some(unmonitored, 'resource not monitored', 'resources not monitored')];
   const words = (first: string | null): string =>
     [...(first === null ? [] : [first]), ...rest, ...some(mutedWarnings.length, 'muted warning')].join(', ');
   if (!cluster.connected) return { mark: 'UNKNOWN', text: words('this node cannot reach corosync') };
   if (!cluster.quorate) return { mark: 'UNKNOWN', text: words('this node has no quorum') };
-  const isBad = count('problem') > 0 || missing.some((each) => !isUnderWay(each, report));
+  const isBad = problems.some(({ level }) => level === 'problem') || missing.some((each) => !isUnderWay(each, report));
   const isWell = rest.length + missing.length === 0;
   const mark = isBad ? 'PROBLEM' : isWell ? 'OK' : 'ATTENTION';
   return { mark, text: words(wanted === 0 && unmonitored > 0 ? null : runningText(wanted, missing.length)) };
 }
 
 export function runningText(wanted: number, missing: number): string {
-  if (wanted === 0) return 'no resource should be running';
+  if (wanted === 0) return 'no resource is set to run';
   return `${wanted - missing} of ${counted(wanted, 'resource is', 'resources are')} running`;
 }

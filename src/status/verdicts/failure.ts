@@ -110,3 +110,19 @@ export function slowLocks(nodes: readonly NodeStatus[]): Facts['locks'] {
   }
   return [...slow].map(([place, ms]) => ({ place, ms: Number.isFinite(ms) ? ms : null }));
 }
+
+/** The verdict in a few words, for a table. */
+export function outlookOf({ outcome, afterMs, isByDevice, stranded }: FailureVerdict): string {
+  const others = {
+    unknown: 'unknown',
+    suspended: 'no failover',
+    'no-quorum': 'all resources stop',
+    'no-commit': 'no failover',
+    idle: 'nothing to fail over',
+    unfenced: 'no failover until it is confirmed off',
+  };
+  if (outcome !== 'failover') return others[outcome];
+  const when =
+    afterMs === null ? 'once its NFS locks are free' : `after ${isByDevice ? 'about ' : ''}${durationText(afterMs)}`;
+  return `failover ${when}${stranded.length === 0 ? '' : `, except for ${list(stranded)}`}`;
+}

@@ -4,6 +4,7 @@
  */
 
 import type { PreviewedMove } from '../../core/explain/forecast.js';
+import { activityClause } from '../activity.js';
 import type { AgentEvent, ServiceStatus, StatusReport } from '../report.js';
 import { isOutdated, isReady } from '../running.js';
 
@@ -126,7 +127,7 @@ function judge(goal: Goal, { status, service, setback, wasWarmingUp }: Seen): Ju
   if (state === 'error' && (setback?.isError || goal.kind === 'kept'))
     return ['failed', `is in error on ${node}: ${detail ?? setback?.reason}`];
   if (wasWarmingUp && service.hasFailed && requested === 'started')
-    return ['failed', `has failed on ${node} before it was ready (${detail})`];
+    return ['failed', `has failed on ${node} before it was ready: ${detail}`];
   const isSettled =
     status.leader !== null && !isOutdated(service, status) && !service.isUnknown && !service.isRestarting;
   if (goal.kind === 'removed' || !isSettled || service.order !== null) return progressOf(service);
@@ -146,15 +147,9 @@ function judge(goal: Goal, { status, service, setback, wasWarmingUp }: Seen): Ju
   return ['done', runs ? `is running on ${node}` : 'is stopped'];
 }
 
-function progressOf({ state, node, target, running, isWarmingUp, waitsFor, detail }: ServiceStatus): Judgement {
-  const doing: Readonly<Record<string, string>> = {
-    migrate: `is migrating to ${target}`,
-    relocate: `is being relocated to ${target}`,
-    request_stop: `is stopping on ${node}`,
-    started: `is ${isWarmingUp ? 'not ready yet' : running ? 'still running' : 'starting'} on ${node}`,
-    request_start: 'is waiting to start',
-  };
-  const words = doing[state] ?? `is in the state ${state}`;
-  const isRepeated = detail === null || (waitsFor === undefined && words.includes(detail));
-  return ['pending', isRepeated ? words : `${words} (${detail})`];
+function progressOf(service: ServiceStatus): Judgement {
+  const { activity, waitsFor, detail } = service;
+  const words = activity === 'running' ? `is still running on ${service.node}` : activityClause(service);
+  const why = waitsFor ?? detail;
+  return ['pending', why === null || words.includes(why) ? words : `${words}: ${why}`];
 }

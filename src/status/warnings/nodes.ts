@@ -7,7 +7,7 @@ import { rebootRequest } from '../../core/node/fenced-boot.js';
 import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
 import { memberIds, roleOf } from '../../core/node/members.js';
 import { linkReports } from '../../core/node/pulses.js';
-import { prefixed, problem } from '../../core/problem.js';
+import { aside, prefixed, problem } from '../../core/problem.js';
 import { provedDead } from '../../core/state/cluster-state.js';
 import { nodeName } from '../../core/state/electorate.js';
 import type { ReportInput } from '../input.js';
@@ -19,7 +19,9 @@ function about(node: string, cause: string, remedy: string): Found {
 }
 
 export function agentFailure({ failed }: ReportInput): Found | null {
-  return failed && problem(`this agent has failed and stopped working (${failed.message})`, 'restart it');
+  return (
+    failed && problem(`this agent has failed and stopped working${aside(failed.message)}`, 'restart it', failed.message)
+  );
 }
 
 /** The watchdog has a warning of its own. */

@@ -21,14 +21,19 @@ export const lastingS = 900;
 export const forgottenS = 12 * 3_600;
 
 /** For a loss of protection that the cluster as a whole has. */
-export function lasting(title: string, afterS = lastingS): Notice {
+export function lasting(afterS = lastingS): Notice {
   const isUnknown = ({ node }: ReportInput): boolean => node.cluster?.replica.view == null;
-  return { afterS, scope: 'cluster', since: 5, title: () => title, isUnknown };
+  return { afterS, scope: 'cluster', since: 5, isUnknown };
 }
 
-/** For a loss of protection that one node has. @param predicate follows the name of the node */
-export function lastingOnNode(predicate: string, afterS = lastingS): Notice {
-  return { afterS, scope: 'node', title: ({ node }) => `${node} ${predicate}` };
+/** For a loss of protection that one node has. */
+export function lastingOnNode(afterS = lastingS): Notice {
+  return { afterS, scope: 'node' };
+}
+
+/** @param predicate follows the name of the node */
+function titledOnNode(predicate: string, afterS: number): Notice {
+  return { ...lastingOnNode(afterS), title: ({ node }) => `${node} ${predicate}` };
 }
 
 /** For a loss of redundancy, which is no news while a node is in maintenance or lost, or the cluster cannot commit. */
@@ -38,12 +43,12 @@ export function noSpare(title: string): Notice {
     maintenance || ((state === 'unknown' || state === 'fence') && shutDownBootId !== bootId);
   const isExpected = ({ node }: ReportInput): boolean =>
     Object.values(node.log.committed.nodes).some(isAway) || (node.cluster && stallOf(node, node.cluster)) !== null;
-  return { ...lasting(title), isExpected, coveredBy: 'drbd-degraded' };
+  return { ...lasting(), title: () => title, isExpected, coveredBy: 'drbd-degraded' };
 }
 
 /** For a failure of one node, which is recorded as an incident. */
 function ofNode(afterS: number, predicate: string, solved: string): Notice {
-  return { ...lastingOnNode(predicate, afterS), solved: ({ node }) => `${node} ${solved}`, isIncident: true };
+  return { ...titledOnNode(predicate, afterS), solved: ({ node }) => `${node} ${solved}`, isIncident: true };
 }
 
 /** For a failure of the cluster, which is recorded as an incident. */
@@ -99,7 +104,7 @@ export const unprotected: Notice = {
   effect: () => 'If it is lost now, its resources cannot fail over until it is back.',
 };
 export const noQuorum: Notice = {
-  ...lastingOnNode('has no quorum', minuteS),
+  ...titledOnNode('has no quorum', minuteS),
   event: 'no-quorum',
   solved: ({ node }) => `${node} has quorum again`,
   isUnknown: ({ node }) => isInquorate(node.membership),
@@ -129,9 +134,9 @@ export const supplyLost: Notice = {
   isUnknown: ({ node }) => hasOwnFault(node.cluster),
   ageMs: ({ node }) => ownFaultAgeMs(node.cluster),
 };
-export const paused = { ...lastingOnNode('has VMs that an I/O error has paused', 300), coveredBy: 'supply-lost' };
+export const paused = { ...titledOnNode('has VMs that an I/O error has paused', 300), coveredBy: 'supply-lost' };
 /** The agent of the next boot does not know this alert. `node-lost` ends when the node is back. */
-export const reboot = lastingOnNode('has to be rebooted', 0);
+export const reboot = lastingOnNode(0);
 
 // ---- the cluster ----
 
@@ -153,7 +158,11 @@ export const mtu = ofCluster(
   'Large packets pass between all nodes again',
 );
 export const quorumAtRisk = { ...noSpare('The cluster would not survive the loss of a node'), isUnknown: hidesRisks };
-export const deviceLost = { ...lasting('The quorum device is unreachable', 2 * minuteS), event: 'quorum-device-lost' };
+export const deviceLost: Notice = {
+  ...lasting(2 * minuteS),
+  title: () => 'The quorum device is unreachable',
+  event: 'quorum-device-lost',
+};
 export const diskFailed: Notice = {
   ...ofCluster(minuteS, '', ''),
   event: 'pulse-disk-failed',
@@ -176,7 +185,11 @@ export const drbdDegraded: Notice = {
   solved: () => 'All DRBD replicas are current again',
 };
 export const drbdDown: Notice = { ...drbdDegraded, afterS: minuteS };
-export const disarmed: Notice = { ...lasting('The cluster is still disarmed', forgottenS), ignoresDisarm: true };
+export const disarmed: Notice = {
+  ...lasting(forgottenS),
+  title: () => 'The cluster is still disarmed',
+  ignoresDisarm: true,
+};
 /** A switchover takes less than three minutes. */
 export const proxmox = ofCluster(
   180,

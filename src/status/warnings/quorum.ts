@@ -18,8 +18,23 @@ import type { IsolationStatus } from '../report.js';
 import { forceObstacle, onlyWitnesses } from '../store.js';
 import type { Found } from './found.js';
 
-export function notConnected({ connected, node: { cluster } }: ReportInput): Problem | null {
-  if (connected) return null;
+export const noCluster = problem(
+  'this host has no cluster in corosync.conf, so nothing can fail over',
+  "run 'holdfast cluster create NAME' on the first node, and 'holdfast cluster join' on the others",
+);
+
+export function noClusterWarning({ hasNoCluster }: ReportInput): Problem | null {
+  return hasNoCluster ? noCluster : null;
+}
+
+export function singleNodeWarning({ otherIds }: ClusterPart, { hasNoCluster }: ReportInput): Problem | null {
+  if (hasNoCluster || otherIds.length > 0) return null;
+  return problem('there is no other node, so nothing can fail over', "add one with 'holdfast cluster add'");
+}
+
+export function notConnected({ connected, hasNoCluster, node: { cluster } }: ReportInput): Problem | null {
+  // Without a configuration, starting corosync is no remedy.
+  if (connected || hasNoCluster) return null;
   return (cluster?.aside.state ?? 'in') === 'in'
     ? problem('corosync does not answer, so this status may be out of date', 'start corosync, or check its journal')
     : problem(

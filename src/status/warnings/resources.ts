@@ -6,7 +6,7 @@ import { isWanted } from '../../core/manager/input.js';
 import { confirmRemoval } from '../../core/manager/planner/start-gate.js';
 import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
 import { memberIds, reportOf } from '../../core/node/members.js';
-import { prefixed, problem } from '../../core/problem.js';
+import { aside, prefixed, problem } from '../../core/problem.js';
 import type { Obstacle } from '../../core/protocol/messages.js';
 import { nodeName } from '../../core/state/electorate.js';
 import { unstoredProblem } from '../../core/state/unstored.js';
@@ -34,8 +34,12 @@ export function unstoredWarnings({ log: { committed } }: LocalNode): Found[] {
 export function unknownWarnings(cluster: ClusterPart, { node: { log } }: ReportInput): Found[] {
   const { selfId, peers, lrm, replica, electorate } = cluster;
   const warning = (nodeId: number, sid: string, why: string): Found => {
-    const cause = `it is unknown whether ${sid} is running (${why}), so it is not restarted`;
-    return { ...problem(cause, `see 'holdfast explain ${sid}'`), node: nodeName(electorate, nodeId), subjects: [sid] };
+    const cause = `it is unknown whether ${sid} is running${aside(why)}, so it is not restarted`;
+    return {
+      ...problem(cause, `see 'holdfast explain ${sid}'`, why),
+      node: nodeName(electorate, nodeId),
+      subjects: [sid],
+    };
   };
   const reported = [...new Set([selfId, ...memberIds(cluster)])].flatMap((nodeId) => {
     const all = nodeId === selfId ? unseen(lrm) : (peers.get(nodeId)?.heartbeat?.lrm.unseen ?? []);
@@ -51,8 +55,8 @@ export function crashWarnings(cluster: ClusterPart): Found[] {
     const { down = [], crashing = [] } = reportOf(cluster, nodeId)?.lrm ?? {};
     const node = nodeName(cluster.electorate, nodeId);
     return [...down, ...crashing].flatMap(({ sid, crashes = 0, detail }) => {
-      const cause = `${sid} has crashed ${crashes} times in a row on ${node} (${detail})`;
-      return crashes < 2 ? [] : { ...problem(cause, "see 'holdfast incidents'"), node, subjects: [sid] };
+      const cause = `${sid} has crashed ${crashes} times in a row on ${node}${aside(detail)}`;
+      return crashes < 2 ? [] : { ...problem(cause, "see 'holdfast incidents'", detail), node, subjects: [sid] };
     });
   });
 }

@@ -8,13 +8,17 @@ import type { Found } from './found.js';
 type Findings = Found | readonly Found[] | null | false | undefined;
 
 export interface Row extends Pick<Warning, 'about' | 'level'> {
+  /** `{node}` and `{resources}` stand for what it is about. See `titleOf`. */
+  readonly title: string;
+  /** The codes of the warnings that follow from it, and are shown as a part of it. See problems/merge.ts. */
+  readonly explains?: readonly string[];
   readonly find: (input: ReportInput) => Findings;
   /** More warnings than this would hide the others. The remedy says where the rest are shown. */
   readonly limit?: readonly [count: number, remedy: string];
   /** A text says why no notification is sent. */
   readonly notify: Notice | string;
-  /** The status says this in lines of its own. */
-  readonly onlyIn?: 'health';
+  /** `health`: the status says this in lines of its own. `doctor`: a check in cli/doctor/ finds it, and the agent cannot. */
+  readonly onlyIn?: 'health' | 'doctor';
 }
 
 /** What the words of a notification are made from. */
@@ -35,7 +39,8 @@ export interface Notice {
   readonly scope: 'node' | 'view' | 'cluster';
   /** Agents before this protocol version do not send it, so a newer one has to. */
   readonly since?: number;
-  readonly title: (occasion: Occasion) => string;
+  /** Default: the title of the row. */
+  readonly title?: (occasion: Occasion) => string;
   /** Sentences that precede the warnings. */
   readonly effect?: (occasion: Occasion) => string;
   readonly solved?: (occasion: Occasion) => string;

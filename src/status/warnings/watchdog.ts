@@ -1,6 +1,6 @@
 /** The warnings about this node's watchdog. */
 
-import { type Problem, prefixed, problem } from '../../core/problem.js';
+import { aside, type Problem, prefixed, problem } from '../../core/problem.js';
 import type { KeeperStats, Protection } from '../../ports/watchdog.js';
 import { presentProtection } from '../input.js';
 import { meaningOf } from '../protection.js';
@@ -8,12 +8,21 @@ import type { Row } from './row.js';
 
 const seeList = "see 'holdfast watchdog list'";
 
-export function warningFor(...labels: readonly Protection[]): Row['find'] {
+type WatchdogCode = 'no-watchdog' | 'watchdog-unproved' | 'watchdog-weak';
+
+/** Returns the code that a warning about a node with this protection has. */
+export function watchdogCodeOf(protection: Protection): WatchdogCode {
+  if (protection === 'UNPROTECTED (no watchdog)') return 'no-watchdog';
+  return meaningOf(protection).kind === 'unprotected' ? 'watchdog-unproved' : 'watchdog-weak';
+}
+
+export function warningFor(code: WatchdogCode): Row['find'] {
   return (input) => {
     const protection = presentProtection(input);
-    if (!labels.includes(protection)) return null;
+    if (watchdogCodeOf(protection) !== code) return null;
     const failure = input.node.cluster?.watchdog.detail ?? null;
-    const fault = failure === null ? input.watchdogProblem : problem(`its watchdog has failed (${failure})`, seeList);
+    const fault =
+      failure === null ? input.watchdogProblem : problem(`its watchdog has failed${aside(failure)}`, seeList, failure);
     const cause = meaningOf(protection).kind === 'protected' ? (input.watchdogCaveat ?? null) : fault;
     return protectionWarning(protection, input.watchdog?.device ?? null, cause);
   };

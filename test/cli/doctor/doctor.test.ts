@@ -12,7 +12,7 @@ import { deriveBudget } from '../../../src/core/fencing/budget.js';
 import { problem } from '../../../src/core/problem.js';
 import { parseConf } from '../../../src/host/corosync/conf.js';
 import type { NodeStatus, ServiceStatus, Warning } from '../../../src/status/report.js';
-import { FakeAgentControl } from '../../fixtures/agent/fake-agent-control.js';
+import { FakeAgentControl, summedUp } from '../../fixtures/agent/fake-agent-control.js';
 import { runHoldfast } from '../../fixtures/agent/run-holdfast.js';
 import {
   choice,
@@ -28,10 +28,12 @@ import {
 } from '../../fixtures/doctor-facts.js';
 import { needsRoot } from '../../fixtures/needs-root.js';
 
-const warned = (...warnings: readonly Warning[]): Partial<Facts> => ({ status: { ...status, warnings } });
+const warned = (...warnings: readonly Omit<Warning, 'title'>[]): Partial<Facts> => ({
+  status: summedUp({ ...status, warnings }),
+});
 const withNodes = (...nodes: readonly NodeStatus[]): Partial<Facts> => ({ status: { ...status, nodes } });
 const withServices = (changes: Partial<ServiceStatus>): Partial<Facts> => ({
-  status: { ...status, services: status.services.map((service) => ({ ...service, ...changes })) },
+  status: summedUp({ ...status, services: status.services.map((service) => ({ ...service, ...changes })) }),
 });
 const chosen = (of: Partial<NonNullable<Facts['watchdogs']['choice']>>): Partial<Facts> => {
   const { watchdogs } = healthy;
@@ -95,7 +97,15 @@ const faults: readonly (readonly [string, Partial<Facts>, string, Finding['level
     {
       status: {
         ...status,
-        incidents: ['17', 'twice-1'].map((id) => ({ id, beganMs: 1, endedMs: 1, title: `about ${id}`, outcome: '' })),
+        incidents: ['17', 'twice-1'].map((id) => ({
+          id,
+          beganMs: 1,
+          endedMs: 1,
+          title: `about ${id}`,
+          outcome: '',
+          node: null,
+          resources: [],
+        })),
       },
     },
     'services',
@@ -320,6 +330,7 @@ const faults: readonly (readonly [string, Partial<Facts>, string, Finding['level
         warnings: [
           {
             code: 'agent-too-old',
+            title: '',
             subjects: [],
             about: 'versions',
             level: 'problem',

@@ -3,11 +3,11 @@
 import t from 'tap';
 import { renderStatus } from '../../../src/cli/status/render.js';
 import { problem } from '../../../src/core/problem.js';
-import type { StatusReport } from '../../../src/status/report.js';
-import { healthyReport } from '../../fixtures/agent/fake-agent-control.js';
+import type { OlderStatus } from '../../../src/status/interpretation.js';
+import { healthyReport, summedUp } from '../../fixtures/agent/fake-agent-control.js';
 
-const textOf = (changes: Partial<StatusReport>): string =>
-  renderStatus({ ...healthyReport, ...changes }, (_tone, words) => words, false).join('\n');
+const textOf = (changes: Partial<OlderStatus>): string =>
+  renderStatus(summedUp({ ...healthyReport, ...changes }), (_tone, words) => words, false).join('\n');
 
 t.test('a disarmed cluster does not know whether its resources run', async (t) => {
   const services = healthyReport.services

@@ -5,10 +5,11 @@ import { sentenceOn } from '../../../core/explain/blocked.js';
 import type { Preview } from '../../../core/explain/preview.js';
 import type { ClusterOptions } from '../../../core/state/settings.js';
 import { counted, list } from '../../../core/text.js';
+import { moveText, quietChanges } from '../../../status/moves.js';
 import { optionDifferences } from '../../entered-options.js';
 import { actionWords } from '../../text/actions.js';
 import { commandsOf } from '../../text/commands.js';
-import { moveText, quietChanges, summaryOf } from '../../text/consequences.js';
+import { summaryOf } from '../../text/consequences.js';
 import { Dialog } from '../dialog.js';
 import { acceptedIn, type Failure, type Propose, type Question } from './changes.js';
 
@@ -89,7 +90,7 @@ function Consequences({ mutations: [first], preview, options }: ConsequencesProp
       />
       <Facts title="Resources that cannot leave" items={staying.map((each) => sentenceOn(each, each.node).text)} />
       <Facts title="Resources that are interrupted" items={interrupted.length === 0 ? [] : [list(interrupted)]} />
-      <Facts title="What else changes" items={quietChanges(preview)} />
+      <Facts title="What else changes" items={quietChanges(preview).map(({ sid, text }) => `${sid} ${text}`)} />
       {first?.path === '/v1/options' &&
         optionDifferences(first.body, options).map((text) => (
           <p key={text}>

@@ -1,0 +1,160 @@
+/** Collects all that is wrong according to a status: its warnings, the absent nodes, and the resources that are down. */
+
+import type { BlockedResource } from '../../core/explain/blocked.js';
+import { aside, causeOf } from '../../core/problem.js';
+import { durationText, list, plural } from '../../core/text.js';
+import { conditions } from '../condition.js';
+import { errorInReason } from '../remedies.js';
+import type { NodeStatus, ServiceStatus, StatusReport, Warning } from '../report.js';
+import { isUnderWay, runningOf } from '../running.js';
+import type { ProblemPart } from './cluster-problem.js';
+import { resourcesAmong } from './title.js';
+
+export function partsOf(status: StatusReport): ProblemPart[] {
+  const incidentIds = status.incidents.map(({ id }): unknown => id);
+  const warnings = status.warnings.filter(({ incidentId }) => !incidentIds.includes(incidentId));
+  const isBlocked = ({ code }: Warning): boolean => code === 'resource-blocked';
+  const unmuted = new Set(warnings.filter(isBlocked).flatMap(({ subjects }) => subjects));
+  // Without quorum, this node knows nothing about the others.
+  const absent = status.cluster.quorate ? status.nodes.flatMap((node) => absenceOf(node, status)) : [];
+  const awaited = new Set(absent.flatMap(({ resources }) => resources));
+  return [
+    ...absent,
+    ...warnings.flatMap((warning) => (isBlocked(warning) ? [] : partOf(warning, status))),
+    ...(status.cluster.quorate ? outagesOf(status, awaited) : []),
+    ...status.nodes.flatMap(({ name, staying }) =>
+      blockadeOf(
+        name,
+        staying.filter(({ sid }) => unmuted.has(sid)),
+      ),
+    ),
+    ...status.rulesDropped.map(({ ruleId, reason }): ProblemPart => {
+      const words = {
+        title: 'Rules are not in force',
+        detail: `${ruleId}: ${reason}`,
+        remedy: "see 'holdfast rules list'",
+      };
+      return { code: 'rule-dropped', level: 'warning', node: null, resources: [], ...words };
+    }),
+  ];
+}
+
+function partOf(warning: Warning, { local }: StatusReport): ProblemPart {
+  const { code, level, title, subjects, next, remedy, error } = warning;
+  const isOwn = subjects.length === 1 && subjects[0] === local.name;
+  const node = warning.node ?? (isOwn ? local.name : null);
+  return {
+    code,
+    level,
+    title,
+    node,
+    resources: resourcesAmong(subjects),
+    detail: causeOf(warning),
+    next,
+    remedy,
+    error,
+  };
+}
+
+// ---- nodes ----
+
+function absenceOf(node: NodeStatus, status: StatusReport): ProblemPart[] {
+  const { name, condition, lastHeardAgoMs } = node;
+  const isAbsent = conditions[condition].bearing === 'bad' || condition === 'offline';
+  const isOnPurpose = status.shutdown !== undefined || node.maintenance;
+  if (!isAbsent || (isOnPurpose && node.services === 0)) return [];
+  const held = status.services.filter((each) => each.node === name && ['unknown', 'frozen'].includes(each.activity));
+  const heard = lastHeardAgoMs === null ? undefined : `it was last heard ${durationText(lastHeardAgoMs)} ago`;
+  const incident = status.incidents.findLast((each) => each.node === name && each.endedMs === null);
+  const isSilent = node.lrm === 'unknown' && condition !== 'isolated';
+  const part: ProblemPart = {
+    code: 'node-offline',
+    level: held.length > 0 ? 'problem' : 'warning',
+    title: `{node} is ${conditions[condition].words}`,
+    hasOwnTitle: true,
+    node: name,
+    resources: held.map(({ sid }) => sid),
+    detail: (held.length === 0 && incident?.outcome) || (isSilent ? heard : undefined),
+    next: condition === 'isolated' ? undefined : failoverOf(node, held, status),
+    remedy: isSilent ? 'power it on, or check its network, corosync and agent' : undefined,
+  };
+  return [part];
+}
+
+/** It promises no start, because there may be no node for that. */
+function failoverOf(node: NodeStatus, held: readonly ServiceStatus[], status: StatusReport): string | undefined {
+  if (held.length === 0) return undefined;
+  const who = list(held.map(({ sid }) => sid));
+  const then = `Only then can ${who} start on another node`;
+  if (node.power === 'off') return `its fence devices are powering it off. ${then}`;
+  if (node.takeoverInMs === null || status.disarm !== null || node.isSuspended) {
+    const why = held.find(({ waitsFor }) => waitsFor !== undefined)?.waitsFor;
+    return `${who} cannot start on another node${why === undefined ? ' yet' : `, because ${why}`}`;
+  }
+  const hasDevice = node.failover?.fenceDeviceMs != null;
+  return `it is fenced in ${durationText(node.takeoverInMs)}${hasDevice ? ' at the latest' : ''}. ${then}`;
+}
+
+// ---- resources ----
+
+/** @param awaited those that the problem of their node has already */
+function outagesOf(status: StatusReport, awaited: ReadonlySet<string>): ProblemPart[] {
+  const missing = runningOf(status).missing.filter((each) => !isUnderWay(each, status) && !awaited.has(each.sid));
+  // One that should not run is in error if it cannot be stopped.
+  const down = new Set([...missing, ...status.services.filter(({ activity }) => activity === 'failed')]);
+  return groupedBy([...down], ({ activity, detail }) => `${activity} ${detail}`).map(([first, all]) => {
+    const resources = all.map(({ sid }) => sid);
+    const isFailed = first.activity === 'failed';
+    const why = first.waitsFor ?? first.detail ?? undefined;
+    return {
+      code: 'resource-down',
+      level: 'problem',
+      title: isFailed ? '{resources} failed' : '{resources} cannot run now',
+      hasOwnTitle: true,
+      node: null,
+      resources,
+      ...(isFailed ? { error: why } : { detail: why && `${list(resources)}: ${why}` }),
+      remedy: `run 'holdfast explain ${down.size === 1 ? first.sid : 'RESOURCE'}'`,
+    };
+  });
+}
+
+function blockadeOf(node: string, staying: readonly BlockedResource[]): ProblemPart[] {
+  const reasonOf = ({ reason, error }: BlockedResource): string =>
+    error === undefined ? reason : reason.replace(aside(error), '');
+  const part = { code: 'resource-blocked', level: 'warning', title: '{resources} cannot leave {node}', node } as const;
+  const groups = groupedBy(staying, reasonOf);
+  return groups.map(([first, all]) => {
+    const resources = all.map(({ sid }) => sid);
+    const { error, remedy, shortcut } = first;
+    const why = error === undefined ? first.reason : `the last ${plural(all.length, 'move has', 'moves have')} failed`;
+    return {
+      ...part,
+      resources,
+      detail: groups.length === 1 ? why : `${list(resources)}: ${why}`,
+      next: retryOf(all),
+      remedy: remedy ?? (shortcut && `wait, or ${shortcut}`),
+      error: error && errorInReason(error),
+    };
+  });
+}
+
+function retryOf(staying: readonly BlockedResource[]): string | undefined {
+  const delays = staying.flatMap(({ retryInS }) => retryInS ?? []);
+  if (delays.length === 0) return undefined;
+  const retry = `Holdfast tries again within ${delays.reduce((a, b) => Math.min(a, b))} s`;
+  const restarted = staying.filter(({ restart }) => restart !== undefined);
+  if (restarted.length === 0) return retry;
+  return `${retry}. It restarts ${list(restarted.map(({ sid }) => sid))} on another node ${restarted[0]?.restart}`;
+}
+
+/** Returns each group with its first member. */
+function groupedBy<Each>(all: readonly Each[], keyOf: (each: Each) => string): [first: Each, all: Each[]][] {
+  const groups = new Map<string, [Each, Each[]]>();
+  for (const each of all) {
+    const group = groups.get(keyOf(each)) ?? [each, []];
+    groups.set(keyOf(each), group);
+    group[1].push(each);
+  }
+  return [...groups.values()];
+}
