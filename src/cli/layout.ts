@@ -1,6 +1,6 @@
-/** The order of the commands in `--help`, for the sections that mix topics. */
+/** The order of the commands in `help --all`, for the sections that mix topics. */
 
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { addForceQuorum, addSetupCommands, armChange, disarmChange, disarmMode } from './cluster/commands.js';
 import { addUpgradeCommands } from './cluster/upgrade.js';
 import { addConfigurationCommands } from './configuration/commands.js';
@@ -9,7 +9,7 @@ import { addDoctor } from './doctor/commands.js';
 import { addDrbdCommands } from './drbd/commands.js';
 import { addFenceCommands } from './fence-devices/commands.js';
 import { addDiskCommands } from './heartbeat-disk/commands.js';
-import { changing, type Finish, isHaManager, run } from './kit/command-line.js';
+import { changing, common, type Finish, isHaManager, run } from './kit/command-line.js';
 import { print } from './kit/output.js';
 import { addConfirmOff, addMaintenance, addShutdown } from './nodes/commands.js';
 import { addNotifyCommands } from './notify/commands.js';
@@ -36,8 +36,10 @@ export function addLocalCommands(program: Command, finish: Finish): void {
   program
     .command('completion')
     .description('print a bash completion script')
-    .action(async () => {
-      const { completionScript } = await import('./kit/completion.js');
+    .addOption(new Option('--names <kind>', 'for that script: print the names of this kind').hideHelp())
+    .action(async ({ names }: { readonly names?: string }, command: Command) => {
+      if (names !== undefined) return (await import('./help/names.js')).printNames(names, common(command).socket);
+      const { completionScript } = await import('./help/completion.js');
       await print(completionScript(program).trimEnd());
     });
 }

@@ -14,31 +14,9 @@ export type OptionName = keyof ClusterOptions;
 
 export const optionRows = Object.entries(clusterOptions) as readonly (readonly [OptionName, ClusterOption])[];
 
-/** A new option without a text here still gets its field. */
-export const optionHelp: Readonly<Partial<Record<OptionName, string>>> = {
-  scheduler: 'Compare nodes by number of resources, by configured size, or by measured load',
-  rebalanceOnStart: 'Choose a new node at every start',
-  autoRebalance: 'Move running resources to even out the load',
-  autoRebalanceThreshold: 'The imbalance, from 0 to 1, at which that begins',
-  autoRebalanceHoldS: 'How long the imbalance must last, in tens of seconds',
-  autoRebalanceMargin: 'The fraction by which a move must reduce it',
-  shutdownPolicy: 'What happens to the resources of a node that shuts down',
-  freezeLimitS: 'Seconds that a frozen resource waits for its node; 0 is forever',
-  maxWorkers: 'Parallel operations per node and type',
-  retryErrors: 'Retry resources that are in error',
-  isolated: 'Whether an isolated node stops its resources or keeps them',
-  fenceSilenceS: 'Seconds of silence before a fence device powers a node off',
-  uselessNodes: 'What happens to VMs on a node that has lost their storage or network',
-  overcommit: 'Start resources even if no node has enough memory',
-  maxBooting: 'VMs that may boot at once; 0 is unlimited',
-  heartbeatDisk: "Set it with 'holdfast disk set PATH', which also initializes the disk",
-  fenceBoundS: "Seconds within which a lost node resets itself; 'holdfast timing' recommends a value",
-  mutedWarnings: 'The warnings that are muted, as `holdfast mute` writes them',
-  migrateUri: 'The libvirt URI for live migration; empty for ssh',
-  migrationNetwork: 'The network for live migration, such as 10.1.0.0/24; empty for that of the host names',
-  migrationTrusted: 'Migrate unencrypted, because the network is trusted',
-  migrationMiBPerS: 'MiB/s for each live migration; 0 is unlimited',
-};
+export const optionHelp: Readonly<Partial<Record<OptionName, string>>> = Object.fromEntries(
+  optionRows.map(([name, { help }]) => [name, help]),
+);
 
 /** Returns a value as operators type it on the command line, but a boolean in words. */
 export function shownOption(row: ClusterOption, value: ClusterOptions[OptionName]): string {

@@ -504,7 +504,7 @@ t.test('explanations, decisions, rules, groups and options', async (t) => {
     stderr: /vm:1 is not running on node2: /,
   });
   t.match(await run(['explain', '--without', 'node1', '--without', 'node2']), { exitCode: 2, stderr: /one node/ });
-  t.match(await run(['explain']), { exitCode: 2, stderr: /missing required argument 'sid'/ });
+  t.match(await run(['explain']), { exitCode: 2, stderr: /missing required argument 'resource'/ });
   await run(['remove', '100']);
 });
 
@@ -752,14 +752,14 @@ t.test('invalid arguments are refused, and nothing is done', async (t) => {
     [['timing', '-state', 'x'], /unknown option '-state'/],
     [['status', '--state', 'stoped'], /there is no state "stoped": did you mean stopped\?/],
     [['status', '--sort', 'age'], /Allowed choices are name, node, state/],
-    [['remove', '--purge'], /missing required argument 'sid'; see "holdfast remove --help"/],
+    [['remove', '--purge'], /missing required argument 'resource'; see "holdfast remove --help"/],
     [['status', '--jsno'], /unknown option '--jsno' \(Did you mean --json\?\)/],
     [['timing', 'extra'], /too many arguments/],
     [['watch', 'extra'], /too many arguments/],
     [['timing', '--param', 'x'], /unknown option '--param'/],
     [['config', '-web'], /unknown option '-web'/],
     [['config', 'a/b'], /the name of the resource must be written TYPE:NAME, .*, not "a\/b"/],
-    [['add'], /missing required argument 'sid'/],
+    [['add'], /missing required argument 'resource'/],
     [['add', 'ocf:web', '--agnet', 'x'], /unknown option '--agnet' \(Did you mean --agent\?\)/],
     [
       ['add', 'ocf:web', '--agent', 'heartbeat:IPaddr2'],
@@ -812,7 +812,7 @@ t.test('invalid arguments are refused, and nothing is done', async (t) => {
     [['set', 'ocf:web'], /no change to ocf:web was requested/],
     [['set', 'ocf:web', '--unset', 'a b'], /unset\[0\] must consist of/],
     [['set', 'ocf:web', 'a=1', '--unset', 'a'], /"a" cannot be both set and unset/],
-    [['remove'], /missing required argument 'sid'/],
+    [['remove'], /missing required argument 'resource'/],
     [['remove', 'ocf:web/../x'], /must be written TYPE:NAME/],
     [['enable', 'ocf:web', '--timeout', '0'], /--timeout must be an integer from 1 to 120, not "0"/],
     [['disable', 'ocf:web', '--timeout', 'soon'], /--timeout must be an integer/],
@@ -965,7 +965,7 @@ t.test('the agent does not answer', async (t) => {
 t.test('help and version', async (t) => {
   t.match(await run(['--help']), {
     exitCode: 0,
-    stdout: /^Usage: holdfast .*Exit codes:\n {2}0 {4}success/s,
+    stdout: /^Usage: holdfast .*holdfast help --all/s,
     stderr: /^$/,
   });
   t.match(await run(['set', '--help']), { exitCode: 0, stdout: /--unset <name>.*--json/s });
@@ -976,6 +976,6 @@ t.test('help and version', async (t) => {
   });
   t.match(await run(['rules', 'help', 'set']), { exitCode: 0, stdout: /^Usage: holdfast rules set / });
   t.match(await run(['help', 'start']), { exitCode: 0, stdout: /^Usage: holdfast enable\|start / });
-  t.match(await run(['help']), { exitCode: 0, stdout: /^Usage: holdfast .*Exit codes:/s });
+  t.match(await run(['help', '--all']), { exitCode: 0, stdout: /^Usage: holdfast .*Exit codes:\n {2}0 {4}success/s });
   t.match(await run(['--version']), { exitCode: 0, stdout: /^\d+\.\d+\.\d+\nNode\.js \d+\.\d+\.\d+\n$/ });
 });

@@ -83,11 +83,13 @@ for (const isProxmox of [false, true]) {
 }
 
 t.test('the help has each default', async (t) => {
-  const help = (await runHoldfast(['add', '--help'])).stdout.replace(/\s+/g, ' ');
+  const help = (await runHoldfast(['add', '--help'])).stdout
+    .split(/\n(?= {2}--)/)
+    .map((item) => item.replace(/\s+/g, ' '));
   for (const [name, { flag }] of settingRows) {
     const [usual = '', onProxmox] = [false, true].map((isProxmox) => showValue(defaultsOf('vm', isProxmox)[name]));
-    const [, shown = ''] =
-      /default ([^()]*)\)/.exec(help.split(new RegExp(` --${flag}[ ,]`))[1]?.split(' --')[0] ?? '') ?? [];
+    const item = help.find((each) => new RegExp(`^ (--\\w+, )?--${flag} `).test(each));
+    const [, shown = ''] = /default ([^()]*)\)/.exec(item ?? '') ?? [];
     t.equal(shown, usual === onProxmox ? usual : `${usual}, on Proxmox VE ${onProxmox}`, flag);
   }
 });

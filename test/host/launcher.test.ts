@@ -16,7 +16,7 @@ execFileSync(process.execPath, [
   packageFile('src/package/holdfast.service'),
 ]);
 const file = (name: string): string => join(root, 'dist/bundle/bin', name);
-const help = (): string => execFileSync(process.execPath, [file('holdfast.js'), '--help'], { encoding: 'utf8' });
+const help = (): string => execFileSync(process.execPath, [file('holdfast.js'), 'help', '--all'], { encoding: 'utf8' });
 
 t.test('the bytecode is used only with the source that it was compiled from', async (t) => {
   const edited = readFileSync(file('holdfast.main.js'), 'latin1').replace('show this help', 'SHOW THIS HELP');
@@ -31,9 +31,12 @@ t.test('the bytecode is used only with the source that it was compiled from', as
 t.test('the status has a bundle of its own, which answers like the whole program', async (t) => {
   const status = () => execFileSync(process.execPath, [file('holdfast.js'), 'status', '--help'], { encoding: 'utf8' });
   const small = status();
-  t.match(small, 'show this help', 'the whole program has been edited above');
+  const whole = readFileSync(file('holdfast.main.js'), 'latin1');
+  writeFileSync(file('holdfast.main.js'), whole.replace('Global options: --json', 'GLOBAL OPTIONS: --json'), 'latin1');
+  t.equal(status(), small, 'an edit of the whole program has no effect');
   rmSync(file('holdfast-status.main.js'));
-  t.equal(status(), small.replace('show this help', 'SHOW THIS HELP'));
+  t.equal(status(), small.replace('Global options', 'GLOBAL OPTIONS'));
+  t.not(status(), small);
 });
 
 t.test('the declarations of the commands load no zod', async (t) => {

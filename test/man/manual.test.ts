@@ -77,18 +77,18 @@ interface Help {
   /** The words after `holdfast`, such as `rules add`. */
   readonly command: string;
   readonly isGroup: boolean;
-  /** The spellings of each option, without the global ones. */
+  /** The spellings of each option. Only the program itself has the global ones. */
   readonly options: readonly (readonly string[])[];
 }
 
 /** Returns the help of a command and of all below it. An alias counts as a command. */
 async function helpBelow(words: readonly string[]): Promise<Help[]> {
-  const { stdout } = await runHoldfast([...words, '--help']);
+  const { stdout } = await runHoldfast(words.length === 0 ? ['help', '--all'] : [...words, '--help']);
   const blocks = stdout.split('\n\n');
   const terms = (block: string) => captures(block, /^ {2}(\S+(?: \S+)*)/gm);
-  const options = blocks.filter((block) => block.startsWith('Options:')).flatMap(terms);
+  const options = blocks.filter((block) => /^.*:\n {2}-/.test(block)).flatMap(terms);
   const subcommands = blocks
-    .filter((block) => /^(?!Options|Global Options|Arguments|Exit codes)[\w ]+:\n/.test(block))
+    .filter((block) => (words.length === 0 ? /^(?!Global options|Exit codes)[\w ]+:\n/ : /^Commands:\n/).test(block))
     .flatMap(terms)
     .flatMap((term) => captures(term, /^(\S+)/g).flatMap((names) => names.split('|')))
     .filter((name) => name !== 'help');
@@ -233,7 +233,9 @@ t.test('the examples use only commands and options that exist', async (t) => {
     .filter((line) => !line.startsWith('help '));
   const isValid = (line: string): boolean => {
     const known = commandOf(line)?.options.flat();
-    return known !== undefined && flagsIn(line).every((flag) => flag === '--json' || known.includes(flag));
+    return (
+      known !== undefined && flagsIn(line).every((flag) => ['--json', '--help'].includes(flag) || known.includes(flag))
+    );
   };
   t.ok(examples.length > 0);
   t.same(

@@ -6,7 +6,7 @@ import { changeOptions, changing, type Finish } from '../kit/command-line.js';
 
 export function addDrbdCommands(program: Command, finish: Finish): void {
   const drbd = program.command('drbd').description('decide about DRBD replicas');
-  changing(drbd, 'accept <sid> <node>', 'use the replica on that node although it may be stale')
+  changing(drbd, 'accept <resource> <node>', 'use the replica on that node although it may be stale')
     .option('--yes', 'I accept that data may be lost')
     .action(async (sid: string, node: string, { yes }, command: Command) => {
       const { acceptLoss } = await import('../kit/accept-loss.js');

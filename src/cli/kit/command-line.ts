@@ -31,6 +31,16 @@ export function isHaManager(command: Command): boolean {
   return command.parent === null ? command.name() === 'ha-manager' : isHaManager(command.parent);
 }
 
+/** Returns the command as it is typed, such as `holdfast rules add`. */
+export function wordsOf(command: Command): string {
+  return command.parent === null ? command.name() : `${wordsOf(command.parent)} ${command.name()}`;
+}
+
+/** Returns the same without the program's name, such as `rules add`. */
+export function pathOf(command: Command): string {
+  return wordsOf(command).split(' ').slice(1).join(' ');
+}
+
 /** Returns the socket that the user named, in an option or the environment, or null if the configuration decides. */
 export function namedSocket(command: Command): string | null {
   const source = command.getOptionValueSourceWithGlobals('socket');

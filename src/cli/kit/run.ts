@@ -6,25 +6,9 @@ import { versionText } from '../../api/version.js';
 import { type ErrorCode, HoldfastError } from '../../core/errors.js';
 import { nearestName } from '../../core/names.js';
 import { parseBoolean } from '../../core/state/settings.js';
-import type { Finish } from './command-line.js';
+import { type Finish, wordsOf } from './command-line.js';
 import { crashFromOlderAgent, olderAgentContact } from './older-agent.js';
 import { exitCodeOf, exitCodes, output, paintFor, print, printable, printJson } from './output.js';
-
-const exitCodeHelp = `
-Exit codes:
-  0    success
-  1    failure, for example: no such resource, some of several changes were
-       refused, a node that may run resources without a working watchdog
-       (status), something that makes a failover late or impossible (timing),
-       a problem (doctor), an unreadable reset history (why)
-  2    unknown command or option, or an invalid argument; nothing was done
-  3    refused: no quorum, too many changes in progress, or a conflict with a
-       rule or a state; nothing was done
-  4    unknown outcome: the change may or may not have been made
-  5    holdfastd does not answer on its socket
-  6    permission denied: changes need root or the admin group
-  7    a check found only warnings, as doctor may
-  130  simulate --fuzz, or the wait of a maintenance or cluster command, was interrupted`;
 
 type AddCommands = (program: Command, finish: Finish) => void;
 
@@ -48,7 +32,7 @@ export function runAndExit(addCommands: AddCommands): void {
  */
 export async function runCommand(addCommands: AddCommands, name: string, typed: readonly string[]): Promise<number> {
   let exitCode: number = exitCodes.done;
-  let help = '';
+  const asked: Asked = { version: '', helpOf: null };
   Object.assign(olderAgentContact, { hasAnswered: false, hasCommitted: false });
   const program = createProgram(
     addCommands,
@@ -56,16 +40,17 @@ export async function runCommand(addCommands: AddCommands, name: string, typed: 
     (code) => {
       exitCode = code;
     },
-    (text) => {
-      help += text;
-    },
+    asked,
   );
   const { args, called } = readTypedOptions(program, typed);
   try {
     await program.parseAsync(args, { from: 'user' }).catch(async (error: unknown) => {
+      if (!(error instanceof CommanderError)) throw error;
+      const help = asked.helpOf === null ? null : await helpText(asked.helpOf);
       // Commander ends --help and --version with an error, too.
-      if (!(error instanceof CommanderError) || error.exitCode !== 0) throw error;
-      await print(help.trimEnd());
+      if (error.exitCode === 0) return print(help ?? asked.version.trimEnd());
+      if (help !== null) output.stderr.write(`${help}\n`);
+      throw error;
     });
     return exitCode;
   } catch (error) {
@@ -75,27 +60,39 @@ export async function runCommand(addCommands: AddCommands, name: string, typed: 
   }
 }
 
-function createProgram(
-  addCommands: AddCommands,
-  name: string,
-  finish: Finish,
-  writeHelp: (text: string) => void,
-): Command {
+/** What commander would have printed. It cannot wait for the help to load, or for a write to fail. */
+interface Asked {
+  version: string;
+  helpOf: Command | null;
+}
+
+async function helpText(command: Command, listsAll = false): Promise<string> {
+  return (await import('../help/render.js')).renderHelp(command, listsAll);
+}
+
+function createProgram(addCommands: AddCommands, name: string, finish: Finish, asked: Asked): Command {
   const program = new Command(name)
     .description('High availability for VMs, containers and services on a corosync cluster')
     .version(versionText, '--version', 'show the versions of Holdfast and Node.js')
     .helpOption('-h, --help', 'show this help')
-    .option('--json', 'print one JSON value (watch: one per line), also for errors: {"error":{"code","message"}}')
+    .option('--json', 'print JSON, also for errors')
     .addOption(
       new Option('--socket <path>', 'the socket of holdfastd')
         .env('HOLDFAST_SOCKET')
         .default('/run/holdfast/holdfast.sock'),
     )
-    .configureHelp({ showGlobalOptions: true })
-    .addHelpText('after', exitCodeHelp)
+    .configureHelp({
+      showGlobalOptions: true,
+      formatHelp: (command) => {
+        asked.helpOf = command;
+        return '';
+      },
+    })
     .exitOverride()
     .configureOutput({
-      writeOut: writeHelp,
+      writeOut: (text) => {
+        asked.version += text;
+      },
       writeErr: (text) => output.stderr.write(text),
       // `runCommand` reports errors.
       outputError: () => undefined,
@@ -167,10 +164,11 @@ async function report({ code, message }: Failure, name: string, json: boolean): 
 function addHelpCommands(parent: Command): void {
   if (parent.commands.length === 0) return;
   parent.commands.forEach(addHelpCommands);
-  parent
-    .command('help [command...]')
-    .description('show the help for a command')
-    .action((words: readonly string[]) => words.reduce(commandNamed, parent).help());
+  const help = parent.command('help [command...]').description('show the help for a command');
+  if (parent.parent === null) help.option('--all', 'list all commands, and the exit codes');
+  help.action(async (words: readonly string[], { all }: { readonly all?: boolean }) => {
+    await print(await helpText(words.reduce(commandNamed, parent), all));
+  });
 }
 
 /** @throws HF_ARGUMENT */
@@ -187,11 +185,6 @@ function commandNamed(parent: Command, word: string): Command {
 
 function subcommandOf(command: Command, name: string): Command | undefined {
   return command.commands.find((each) => each.name() === name || each.aliases().includes(name));
-}
-
-/** Returns the command as it is typed, such as `holdfast rules add`. */
-function wordsOf(command: Command): string {
-  return command.parent === null ? command.name() : `${wordsOf(command.parent)} ${command.name()}`;
 }
 
 interface TypedOptions {

@@ -84,7 +84,7 @@ interface RuleArguments extends UnsetArguments {
 function withRuleOptions(command: Command): Command {
   return command
     .addOption(
-      new Option('--resources <sids>', 'the resources that the rule applies to; may be repeated').argParser(
+      new Option('--resources <resource,...>', 'the resources that the rule applies to; may be repeated').argParser(
         (text, earlier: readonly string[] = []) => [...earlier, ...splitList(text)],
       ),
     )
@@ -113,36 +113,36 @@ export function addRuleCommands(program: Command, finish: Finish): void {
     ['config', 'show the rules with all their settings'],
   ] as const) {
     rules
-      .command(`${name} [id]`)
+      .command(`${name} [rule]`)
       .description(description)
       .addOption(new Option('--type <type>', 'only rules of this type').choices(['node-affinity', 'resource-affinity']))
-      .option('--resource <sid>', 'only rules that apply to this resource')
+      .option('--resource <resource>', 'only rules that apply to this resource')
       .action(async (id: string | undefined, filter, command: Command) => {
         finish(await (await import('./rules.js')).rules({ id, ...filter }, name === 'list', common(command)));
       });
   }
-  withRuleOptions(changing(rules, 'add <type> <id>', 'add a rule: node-affinity or resource-affinity')).action(
+  withRuleOptions(changing(rules, 'add <type> <rule>', 'add a rule: node-affinity or resource-affinity')).action(
     async (type: string, id: string, given: RuleArguments, command: Command) => {
       const body = { type, id, ...ruleBody(given) };
       const change: Change = { path: '/v1/rules', body, done: (rule) => `added rule ${rule}` };
       finish(await run(command, change));
     },
   );
-  withUnset(withRuleOptions(withDigest(changing(rules, 'set <type> <id>', 'change a rule'))), 'a setting').action(
+  withUnset(withRuleOptions(withDigest(changing(rules, 'set <type> <rule>', 'change a rule'))), 'a setting').action(
     async (type: string, id: string, given: RuleArguments, command: Command) => {
       const body = { type, ...ruleBody(given), unset: parseUnset(given) };
       const change: Change = { path: `/v1/rules/${segment(id)}`, body, done: (rule) => `changed rule ${rule}` };
       finish(await run(command, change));
     },
   );
-  changing(rules, 'remove <id>', 'remove a rule').action(async (id: string, _options, command: Command) => {
+  changing(rules, 'remove <rule>', 'remove a rule').action(async (id: string, _options, command: Command) => {
     const path = `/v1/rules/${segment(id)}/remove`;
     finish(await run(command, { path, body: {}, done: (rule) => `removed rule ${rule}` }));
   });
 }
 
 export function addOptionsCommand(program: Command, finish: Finish): void {
-  changing(program, 'options [name=value...]', 'show or change the cluster options, which holdfast(8) lists').action(
+  changing(program, 'options [name=value...]', 'show or change the cluster options').action(
     async (pairs: readonly string[], _options, command: Command) => {
       const commands = await import('../cluster/options.js');
       if (pairs.length === 0) finish(await commands.options(common(command)));

@@ -57,7 +57,7 @@ export function addCrmCommands(program: Command, finish: Finish): void {
   addMoveCommands(crm, finish);
   changing(
     crm,
-    'stop <sid> <timeout>',
+    'stop <resource> <timeout>',
     'stop a resource within this many seconds; 0 forces it to stop immediately',
   ).action(async (sid: string, seconds: string, _options, command: Command) =>
     finish(await run(command, stopChange(sid, seconds))),

@@ -54,7 +54,10 @@ function flagOf(name: string, row: ResourceSetting): Option {
   const help = initial === '' ? row.help : `${row.help} (${range}default ${initial})`;
   if (row.type === 'boolean') return flag(row.flag, help);
   const alias = row.pveName === undefined || row.pveName === row.flag ? '' : `--${row.pveName}, `;
-  return new Option(`${alias}--${row.flag} <${row.type}>`, help).argParser((text, earlier: unknown) => {
+  const option = new Option(`${alias}--${row.flag} <${row.type === 'resources' ? 'resource,...' : row.type}>`, help);
+  // The choices are for the help and the completion. The parser below replaces theirs, to word all errors alike.
+  if (row.type === 'choice') option.choices(row.words);
+  return option.argParser((text, earlier: unknown) => {
     const value = parseValue(row, text);
     // A list may be given in parts.
     if (Array.isArray(value) && Array.isArray(earlier)) return [...earlier, ...value];
@@ -66,7 +69,7 @@ function flagOf(name: string, row: ResourceSetting): Option {
 
 /** As in Proxmox VE, `ha-manager` takes one name. */
 function sidArgument(program: Command): string {
-  return isHaManager(program) ? '<sid>' : '<sid...>';
+  return isHaManager(program) ? '<resource>' : '<resource...>';
 }
 
 function withResourceOptions(command: Command): Command {
@@ -77,7 +80,7 @@ function withResourceOptions(command: Command): Command {
     .addOption(
       new Option(
         '--state <state>',
-        'the requested state; "disabled" also clears the error state, "ignored" leaves it unmanaged',
+        'the requested state; "disabled" also clears the error state, "ignored" leaves it unmanaged, "enabled" means "started"',
       ).choices([...requestedStates, 'enabled']),
     );
   for (const [, option] of settingFlags) command.addOption(option);
@@ -107,7 +110,7 @@ async function bodyOf(pairs: readonly string[], given: ResourceArguments): Promi
 export function addResourceCommands(program: Command, finish: Finish): void {
   // The agent first examines the resource, for which libvirt may have to start.
   withResourceOptions(
-    waitable(changing(program, 'add <sid> [name=value...]', 'add a resource and start it', maxTimeoutS)),
+    waitable(changing(program, 'add <resource> [name=value...]', 'add a resource and start it', maxTimeoutS)),
   )
     .option('--node <node>', 'the node to start it on, if the rules allow it')
     .option('--source <node>', 'the node that has the VM or container, if several have one of that name')
@@ -117,9 +120,9 @@ export function addResourceCommands(program: Command, finish: Finish): void {
       finish(await run(command, { path: '/v1/resources', body, goal: requested, done: (name) => `added ${name}` }));
     });
   const set = withDigest(
-    waitable(severally(program, 'set <sid> [name=value...]', 'change the settings or parameters of resources')),
+    waitable(severally(program, 'set <resource> [name=value...]', 'change the settings or parameters of resources')),
   );
-  if (!isHaManager(program)) set.usage('[options] <sid...> [name=value...]');
+  if (!isHaManager(program)) set.usage('[options] <resource...> [name=value...]');
   set.addOption(flag('force', 'change it although a new probe fails, or it might not start again'));
   withUnset(withResourceOptions(set), 'a setting or parameter').action(
     async (sid: string, rest: readonly string[], given: ResourceArguments & UnsetArguments, command: Command) => {
@@ -189,7 +192,7 @@ interface RemoveArguments {
 
 function addCheckCommand(program: Command, finish: Finish): void {
   program
-    .command('check <sid> [node]')
+    .command('check <resource> [node]')
     .description('check which nodes can run a resource, before or after it is added')
     .option('--agent <agent>', 'the resource agent of a resource that has not been added yet')
     .option('--param <name=value>', 'a parameter of that agent; may be repeated', collect)
@@ -271,15 +274,15 @@ function addRetryCommand(program: Command, finish: Finish): void {
 function addStopCommand(program: Command, finish: Finish): void {
   const description = 'stop resources; [seconds] limits how long that may take, 0 forces it';
   if (isHaManager(program)) {
-    waitable(changing(program, 'stop <sid> [seconds]', description)).action(
+    waitable(changing(program, 'stop <resource> [seconds]', description)).action(
       async (sid: string, seconds: string | undefined, _options, command: Command) => {
         finish(await run(command, stopChange(sid, seconds)));
       },
     );
     return;
   }
-  waitable(severally(program, 'stop <sid...>', description))
-    .usage('[options] <sid...> [seconds]')
+  waitable(severally(program, 'stop <resource...>', description))
+    .usage('[options] <resource...> [seconds]')
     .option('--within <seconds>', 'the same as [seconds], which can follow only one name or pattern')
     .action(async (words: readonly string[], { within }: { readonly within?: string }, command: Command) => {
       const { names, seconds } = readStop(words, within);
@@ -319,7 +322,7 @@ const moves = [
 export function addMoveCommands(parent: Command, finish: Finish): void {
   // Scripts for Proxmox VE give one name.
   const isPve = isHaManager(parent) || parent.name() === 'crm-command';
-  const sid = isPve ? '<sid>' : '<sid...>';
+  const sid = isPve ? '<resource>' : '<resource...>';
   severally(parent, `cancel ${sid}`, 'cancel live migrations, so that the resources stay where they are').action(
     async (sids: string | readonly string[], _options, command: Command) => {
       const done = (name: string) => `cancelling the move of ${name}`;
@@ -331,8 +334,8 @@ export function addMoveCommands(parent: Command, finish: Finish): void {
     },
   );
   for (const [kind, description] of moves) {
-    const command = waitable(severally(parent, `${kind} <sid> <node${isPve ? '' : '...'}>`, description));
-    if (!isPve) command.usage('[options] <sid...> <node>');
+    const command = waitable(severally(parent, `${kind} <resource> <node${isPve ? '' : '...'}>`, description));
+    if (!isPve) command.usage('[options] <resource...> <node>');
     command.action(async (sid: string, rest: string | readonly string[], _options, command: Command) => {
       const words = [sid, rest].flat();
       const node = words.at(-1) ?? '';

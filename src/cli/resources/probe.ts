@@ -9,7 +9,7 @@ import { parseDuration } from '../kit/since.js';
 export function addProbeCommands(program: Command, finish: Finish): void {
   const probe = program.command('probe').description('pause or resume health probes');
   const duration = new Option('--for <time>', 'for this long, such as 30m or 2h').argParser(parseDuration);
-  severally(probe, 'pause <sid...>', 'do not probe resources for a time, as during an update')
+  severally(probe, 'pause <resource...>', 'do not probe resources for a time, as during an update')
     .addOption(duration.default(parseDuration('1h'), '1h'))
     .action(async (names: readonly string[], given: { readonly for: number }, command: Command) => {
       const untilMs = Date.now() + given.for;
@@ -17,7 +17,7 @@ export function addProbeCommands(program: Command, finish: Finish): void {
       const changeOf = (sid: string): Change => ({ path: resourcePath(sid, 'pause-probe'), body: { untilMs }, done });
       finish(await runSeveral(command, { names, verb: 'Pause the probes of', changeOf }));
     });
-  severally(probe, 'resume <sid...>', 'end the pause now').action(
+  severally(probe, 'resume <resource...>', 'end the pause now').action(
     async (names: readonly string[], _options, command: Command) => {
       const done = (name: string): string => `resumed the health probe of ${name}`;
       const changeOf = (sid: string): Change => ({ path: resourcePath(sid, 'resume-probe'), body: {}, done });

@@ -19,14 +19,14 @@ import { addStatusCommand } from './status-command.js';
 export function addInformationCommands(program: Command, finish: Finish): void {
   addStatusCommand(program, finish);
   program
-    .command('explain [sid]')
+    .command('explain [resource]')
     .description('explain why a resource runs where it does, node by node')
     .option('--without <node>', "instead, show where this node's resources would start if it failed now", oneNode)
     .action(async (sid: string | undefined, { without }: { readonly without?: string }, command: Command) => {
       const actions = await import('./explain.js');
       if (without !== undefined) finish(await actions.explainLoss(without, sid, common(command)));
       else if (sid !== undefined) finish(await actions.explain(sid, common(command)));
-      else command.error("error: missing required argument 'sid'");
+      else command.error("error: missing required argument 'resource'");
     });
   program
     .command('incidents [id...]')
@@ -45,7 +45,7 @@ export function addInformationCommands(program: Command, finish: Finish): void {
   program
     .command('decisions')
     .description('list the decisions of the manager and of users, with their reasons')
-    .option('--service <sid>', 'only decisions about this resource')
+    .option('--service <resource>', 'only decisions about this resource')
     .option('--node <node>', 'only decisions about this node')
     .option('--user <user>', 'only changes made by this user')
     .addOption(since('only decisions since this time'))
@@ -73,7 +73,7 @@ export function addInformationCommands(program: Command, finish: Finish): void {
       )
       .action(async (_options, command) => finish(await (await import('./health.js')).health(common(command))));
     program
-      .command('failed-starts [sid]')
+      .command('failed-starts [resource]')
       .description('show the last failed starts on all nodes, with what their commands printed')
       .action(async (sid: string | undefined, _options, command) =>
         finish(await (await import('./failed-starts.js')).failedStarts(sid, common(command))),
@@ -84,7 +84,7 @@ export function addInformationCommands(program: Command, finish: Finish): void {
     .description('print events as they happen, one per line, until Ctrl-C')
     .action(async (_options, command) => finish(await (await import('./decisions.js')).watch(common(command))));
   program
-    .command('config [sid]')
+    .command('config [resource]')
     .description('show the configuration of one resource, or of all')
     .option('--type <type>', 'only resources of this type, such as vm')
     .addOption(new Option('--definition', 'print the XML of a VM that a failover would start').conflicts('type'))

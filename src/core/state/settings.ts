@@ -59,11 +59,15 @@ export const migrateUriSyntax = {
   rule: 'a libvirt URI that contains {node}, such as "qemu+ssh://{node}/system"',
 };
 
+export type SettingTopic = 'resource' | 'placement' | 'dependencies' | 'probe' | 'failures' | 'operations';
+
 export type ResourceSetting = Setting & {
   /** Name on the command line, without the dashes. */
   readonly flag: string;
   /** Says what the setting does. `holdfast add --help` prints this with the range and the default. */
   readonly help: string;
+  /** The heading under which the help lists it. */
+  readonly topic: SettingTopic;
   /** Name in Proxmox VE's resources.cfg; absent if Proxmox VE has no such setting. */
   readonly pveName?: string;
 };
@@ -71,6 +75,8 @@ export type ResourceSetting = Setting & {
 export type ClusterOption = Setting & {
   /** Name on the command line and in Proxmox VE's datacenter.cfg. */
   readonly pveName: string;
+  /** Says what the option does, on the web page and in `holdfast options --help`. */
+  readonly help: string;
   /** Its name in an earlier release, which is still accepted. */
   readonly formerName?: string;
   /** What operators type and read instead of each stored word. The stored words are accepted, too. */
@@ -93,6 +99,7 @@ export const resourceSettings = {
     default: 1,
     flag: 'max-restart',
     help: 'how often a node retries a failed start',
+    topic: 'failures',
     pveName: 'max_restart',
     since: 1,
   },
@@ -103,6 +110,7 @@ export const resourceSettings = {
     default: 1,
     flag: 'max-relocate',
     help: 'how many other nodes try to start it after it has failed on one',
+    topic: 'failures',
     pveName: 'max_relocate',
     since: 1,
   },
@@ -113,6 +121,7 @@ export const resourceSettings = {
     default: 3,
     flag: 'max-crashes',
     help: 'try another node after this many crashes, each within ten minutes of a start, 0 for never',
+    topic: 'failures',
     since: 3,
   },
   failback: {
@@ -120,6 +129,7 @@ export const resourceSettings = {
     default: true,
     flag: 'failback',
     help: 'fail back as soon as a node that its rules prefer is available again',
+    topic: 'placement',
     pveName: 'failback',
     since: 1,
   },
@@ -128,6 +138,7 @@ export const resourceSettings = {
     default: true,
     flag: 'auto-rebalance',
     help: 'let automatic balancing move it',
+    topic: 'placement',
     pveName: 'auto-rebalance',
     since: 1,
   },
@@ -136,6 +147,7 @@ export const resourceSettings = {
     default: null,
     flag: 'group',
     help: 'the group of nodes to run it on',
+    topic: 'placement',
     pveName: 'group',
     since: 1,
   },
@@ -146,6 +158,7 @@ export const resourceSettings = {
     default: 0,
     flag: 'priority',
     help: 'resources with a higher priority are recovered and started first',
+    topic: 'placement',
     since: 1,
   },
   requires: {
@@ -153,6 +166,7 @@ export const resourceSettings = {
     default: [],
     flag: 'requires',
     help: 'run it only while all of these resources are running',
+    topic: 'dependencies',
     since: 1,
   },
   after: {
@@ -160,6 +174,7 @@ export const resourceSettings = {
     default: [],
     flag: 'after',
     help: 'start it after these resources if they are being started too',
+    topic: 'dependencies',
     since: 1,
   },
   stack: {
@@ -167,6 +182,7 @@ export const resourceSettings = {
     default: '',
     flag: 'stack',
     help: 'put it on top of this stack: it requires the other parts, and runs on their node',
+    topic: 'dependencies',
     since: 3,
   },
   cpus: {
@@ -176,6 +192,7 @@ export const resourceSettings = {
     default: 0,
     flag: 'cpus',
     help: 'maximum CPU cores that it may use, 0 if unknown',
+    topic: 'placement',
     since: 1,
   },
   memoryMiB: {
@@ -185,6 +202,7 @@ export const resourceSettings = {
     default: 0,
     flag: 'memory',
     help: 'maximum memory in MiB that it may use, 0 if unknown',
+    topic: 'placement',
     since: 1,
   },
   probe: {
@@ -192,6 +210,7 @@ export const resourceSettings = {
     default: '',
     flag: 'probe',
     help: 'health probe: an address or a guest agent that must answer, or a command that must succeed',
+    topic: 'probe',
     since: 1,
   },
   probeIntervalS: {
@@ -201,6 +220,7 @@ export const resourceSettings = {
     default: 10,
     flag: 'probe-interval',
     help: 'seconds between probes',
+    topic: 'probe',
     since: 1,
   },
   probeTimeoutS: {
@@ -210,6 +230,7 @@ export const resourceSettings = {
     default: 5,
     flag: 'probe-timeout',
     help: 'seconds until a probe times out',
+    topic: 'probe',
     since: 1,
   },
   probeFailures: {
@@ -219,6 +240,7 @@ export const resourceSettings = {
     default: 3,
     flag: 'probe-failures',
     help: 'restart it after this many consecutive failed probes',
+    topic: 'probe',
     since: 1,
   },
   probeStartS: {
@@ -228,6 +250,7 @@ export const resourceSettings = {
     default: 300,
     flag: 'probe-start',
     help: 'seconds that it may take from its start to the first successful probe',
+    topic: 'probe',
     since: 1,
   },
   timeoutStartS: {
@@ -237,6 +260,7 @@ export const resourceSettings = {
     default: 0,
     flag: 'start-timeout',
     help: 'seconds that a start may take, 0 for the default of its type or agent',
+    topic: 'operations',
     since: 3,
   },
   timeoutStopS: {
@@ -246,6 +270,7 @@ export const resourceSettings = {
     default: 0,
     flag: 'stop-timeout',
     help: 'seconds that a stop may take, 0 for the default of its type or agent',
+    topic: 'operations',
     since: 3,
   },
   timeoutMonitorS: {
@@ -255,6 +280,7 @@ export const resourceSettings = {
     default: 0,
     flag: 'monitor-timeout',
     help: 'seconds that a monitor may take, 0 for the default of its type or agent',
+    topic: 'operations',
     since: 3,
   },
   timeoutMigrateS: {
@@ -264,6 +290,7 @@ export const resourceSettings = {
     default: 1_200,
     flag: 'migrate-timeout',
     help: 'seconds after which a live migration is cancelled',
+    topic: 'operations',
     since: 3,
   },
   monitorIntervalS: {
@@ -273,6 +300,7 @@ export const resourceSettings = {
     default: 0,
     flag: 'monitor-interval',
     help: 'seconds between monitors, 0 for the default of its type or agent',
+    topic: 'operations',
     since: 3,
   },
   checkLevel: {
@@ -281,6 +309,7 @@ export const resourceSettings = {
     default: '0',
     flag: 'check-level',
     help: "how thorough an OCF agent's monitor is: 0, 10 or 20, at which Filesystem writes a file",
+    topic: 'operations',
     since: 5,
   },
   startDelayS: {
@@ -290,6 +319,7 @@ export const resourceSettings = {
     default: 0,
     flag: 'start-delay',
     help: 'seconds after its start during which its dependants wait, and a VM counts towards max-booting',
+    topic: 'dependencies',
     since: 3,
   },
   onStopFailure: {
@@ -297,7 +327,8 @@ export const resourceSettings = {
     words: ['reset', 'error'],
     default: 'reset',
     flag: 'on-stop-failure',
-    help: 'if its node cannot stop it and another one could run it: drain and reset that node, or leave the resource in error',
+    help: 'if its node cannot stop it and another one could run it: "reset" drains and resets that node, "error" leaves the resource in error',
+    topic: 'failures',
     since: 2,
   },
   onMigrateFailure: {
@@ -306,7 +337,8 @@ export const resourceSettings = {
     default: 'announced',
     omittedMeans: 'relocate',
     flag: 'on-migrate-failure',
-    help: "if it cannot migrate live off a node in maintenance: restart it elsewhere only if 'maintenance enable' has announced that, always, or never",
+    help: `if it cannot migrate live off a node in maintenance: "relocate" restarts it elsewhere, "announced" only if 'maintenance enable' has said so, "wait" never`,
+    topic: 'failures',
     since: 4,
   },
   unsharedDisks: {
@@ -316,6 +348,7 @@ export const resourceSettings = {
     omittedMeans: 'warn',
     flag: 'unshared-disks',
     help: 'if a node is not known to have its data: refuse to start it there, only warn, or trust the copy as replicated',
+    topic: 'placement',
     since: 3,
   },
   secretParameters: {
@@ -324,6 +357,7 @@ export const resourceSettings = {
     syntax: parameterNames,
     flag: 'secret-params',
     help: "parameters that 'export' and 'report' treat as secrets, even if they are addresses, numbers or paths",
+    topic: 'resource',
     since: 3,
   },
   publicParameters: {
@@ -332,6 +366,7 @@ export const resourceSettings = {
     syntax: parameterNames,
     flag: 'public-params',
     help: "parameters that 'export' prints although they are free text, which counts as a secret",
+    topic: 'resource',
     since: 6,
   },
   comment: {
@@ -339,6 +374,7 @@ export const resourceSettings = {
     default: '',
     flag: 'comment',
     help: 'a free-form note',
+    topic: 'resource',
     pveName: 'comment',
     since: 1,
   },
@@ -347,11 +383,30 @@ export const resourceSettings = {
 /** Options of the whole cluster. Defaults are those of Proxmox VE, which lacks those from `retryErrors` on. */
 export const clusterOptions = {
   /** How nodes are compared when a resource needs one: see `Scheduling` in placement/usage.ts. */
-  scheduler: { type: 'choice', words: ['basic', 'static', 'dynamic'], default: 'basic', pveName: 'ha', since: 1 },
+  scheduler: {
+    type: 'choice',
+    words: ['basic', 'static', 'dynamic'],
+    default: 'basic',
+    pveName: 'ha',
+    help: 'Compare nodes by number of resources, by configured size, or by measured load',
+    since: 1,
+  },
   /** A resource that is being started may be placed on a better node than the one it was on. */
-  rebalanceOnStart: { type: 'boolean', default: false, pveName: 'ha-rebalance-on-start', since: 1 },
+  rebalanceOnStart: {
+    type: 'boolean',
+    default: false,
+    pveName: 'ha-rebalance-on-start',
+    help: 'Choose a new node at every start',
+    since: 1,
+  },
   /** Running resources are moved to even out the load of the nodes. */
-  autoRebalance: { type: 'boolean', default: false, pveName: 'ha-auto-rebalance', since: 1 },
+  autoRebalance: {
+    type: 'boolean',
+    default: false,
+    pveName: 'ha-auto-rebalance',
+    help: 'Move running resources to even out the load',
+    since: 1,
+  },
   /** Imbalance (see `imbalance` in placement/balancing.ts) above which balancing begins. */
   autoRebalanceThreshold: {
     type: 'number',
@@ -359,6 +414,7 @@ export const clusterOptions = {
     max: 1,
     default: 0.3,
     pveName: 'ha-auto-rebalance-threshold',
+    help: 'The imbalance, from 0 to 1, at which rebalancing begins',
     since: 1,
   },
   autoRebalanceMethod: {
@@ -366,6 +422,7 @@ export const clusterOptions = {
     words: ['bruteforce', 'topsis'],
     default: 'bruteforce',
     pveName: 'ha-auto-rebalance-method',
+    help: 'How the best move is chosen',
     since: 1,
   },
   /** Seconds that the imbalance must last before balancing begins. */
@@ -375,41 +432,96 @@ export const clusterOptions = {
     max: 86_400,
     default: 30,
     pveName: 'ha-auto-rebalance-hold-duration',
+    help: 'How long the imbalance must last, in tens of seconds',
     // Proxmox VE counts the rounds of its manager.
     unit: 10,
     since: 1,
   },
   /** A move must reduce the imbalance by at least this fraction of it. */
-  autoRebalanceMargin: { type: 'number', min: 0, max: 1, default: 0.1, pveName: 'ha-auto-rebalance-margin', since: 1 },
+  autoRebalanceMargin: {
+    type: 'number',
+    min: 0,
+    max: 1,
+    default: 0.1,
+    pveName: 'ha-auto-rebalance-margin',
+    help: 'The fraction by which a move must reduce the imbalance',
+    since: 1,
+  },
   /** What happens to the resources of a node that shuts down. */
   shutdownPolicy: {
     type: 'choice',
     words: ['conditional', 'freeze', 'failover', 'migrate'],
     default: 'conditional',
     pveName: 'shutdown_policy',
+    help: 'What happens to the resources of a node that shuts down',
     since: 1,
   },
   /** Seconds that a frozen resource waits for its node before it fails over; 0 for no limit. See freeze-limit.ts. */
-  freezeLimitS: { type: 'integer', min: 0, max: 7 * 86_400, default: 600, pveName: 'freeze-limit', since: 1 },
+  freezeLimitS: {
+    type: 'integer',
+    min: 0,
+    max: 7 * 86_400,
+    default: 600,
+    pveName: 'freeze-limit',
+    help: 'Seconds that a frozen resource waits for its node; 0 is forever',
+    since: 1,
+  },
   /** Concurrent operations on a node, for each resource type. */
-  maxWorkers: { type: 'integer', min: 1, max: 64, default: 4, pveName: 'max_workers', since: 1 },
+  maxWorkers: {
+    type: 'integer',
+    min: 1,
+    max: 64,
+    default: 4,
+    pveName: 'max_workers',
+    help: 'Parallel operations per node and type',
+    since: 1,
+  },
   /**
    * A resource that could not start or stop is retried, and so runs again once the cause is gone. If false, it stays in
    * `error` until the operator disables it, as in Proxmox VE.
    */
-  retryErrors: { type: 'boolean', default: true, pveName: 'retry-errors', since: 2 },
+  retryErrors: {
+    type: 'boolean',
+    default: true,
+    pveName: 'retry-errors',
+    help: 'Retry resources that are in error',
+    since: 2,
+  },
   /**
    * The isolation response: a node that has lost the network but still has the heartbeat disk either stops its
    * resources, so that the others can start them, or keeps them running.
    */
-  isolated: { type: 'choice', words: ['stop', 'keep'], default: 'stop', pveName: 'isolated', since: 2 },
+  isolated: {
+    type: 'choice',
+    words: ['stop', 'keep'],
+    default: 'stop',
+    pveName: 'isolated',
+    help: 'Whether an isolated node stops its resources or keeps them',
+    since: 2,
+  },
   /** The fence bound (§2.3) in seconds, for the nodes whose holdfast.conf has none. */
-  fenceBoundS: { type: 'integer', min: 12, max: 600, default: 60, pveName: 'fence-bound', since: 3 },
+  fenceBoundS: {
+    type: 'integer',
+    min: 12,
+    max: 600,
+    default: 60,
+    pveName: 'fence-bound',
+    help: "Seconds within which a lost node resets itself; 'holdfast timing' recommends a value",
+    since: 3,
+  },
   /**
    * Seconds without any sign of life from a lost node, after which its fence devices power it off. A node survives a
    * network interruption that is 1.5 s shorter. Before version 3, the minimum was the default.
    */
-  fenceSilenceS: { type: 'number', min: 2.5, max: 60, default: 4.5, pveName: 'fence-silence', since: 2 },
+  fenceSilenceS: {
+    type: 'number',
+    min: 2.5,
+    max: 60,
+    default: 4.5,
+    pveName: 'fence-silence',
+    help: 'Seconds of silence before a fence device powers a node off',
+    since: 2,
+  },
   /**
    * For VMs on a degraded node, which is up but has lost their storage or network. `warn`: only warns. `migrate`: live-migrates
    * them where that works. `restart`: also kills those whose storage is hung, and restarts them elsewhere.
@@ -419,20 +531,36 @@ export const clusterOptions = {
     words: ['tell', 'move', 'all'],
     default: 'move',
     pveName: 'on-degraded',
+    help: 'What happens to VMs on a node that has lost their storage or network',
     formerName: 'useless-nodes',
     spellings: { tell: 'warn', move: 'migrate', all: 'restart' },
     since: 2,
   },
   /** A resource starts even if no node has enough memory for it. If false, it waits. */
-  overcommit: { type: 'boolean', default: false, pveName: 'overcommit', since: 3 },
+  overcommit: {
+    type: 'boolean',
+    default: false,
+    pveName: 'overcommit',
+    help: 'Start resources even if no node has enough memory',
+    since: 3,
+  },
   /** VMs that may boot at a time in the whole cluster; 0 for no limit. */
-  maxBooting: { type: 'integer', min: 0, max: 1_000, default: 0, pveName: 'max-booting', since: 3 },
+  maxBooting: {
+    type: 'integer',
+    min: 0,
+    max: 1_000,
+    default: 0,
+    pveName: 'max-booting',
+    help: 'VMs that may boot at once; 0 is unlimited',
+    since: 3,
+  },
   /** The heartbeat disk (§2.6) of the nodes whose holdfast.conf names none; empty for none. */
   heartbeatDisk: {
     type: 'text',
     default: '',
     syntax: { pattern: /^\/\P{C}*$/u, rule: 'an absolute path' },
     pveName: 'heartbeat-disk',
+    help: "Set it with 'holdfast disk set PATH', which also initializes the disk",
     since: 3,
   },
   /** The libvirt URI of a migration target, for the nodes whose holdfast.conf names none; empty for ssh. */
@@ -445,6 +573,7 @@ export const clusterOptions = {
       rule: `${migrateUriSyntax.rule}, and has no password`,
     },
     pveName: 'migrate-uri',
+    help: 'The libvirt URI for live migration; empty for ssh',
     since: 3,
   },
   /** The network that carries the memory of migrating VMs (migration-network.ts); empty for that of the host names. */
@@ -453,12 +582,27 @@ export const clusterOptions = {
     default: '',
     syntax: { pattern: { test: isNetwork }, rule: 'a network such as 10.1.0.0/24 or fd00:1::/64' },
     pveName: 'migration-network',
+    help: 'The network for live migration, such as 10.1.0.0/24; empty for that of the host names',
     since: 5,
   },
   /** For each live migration; 0 for no limit. */
-  migrationMiBPerS: { type: 'integer', min: 0, max: 1_000_000, default: 0, pveName: 'migration-bandwidth', since: 5 },
+  migrationMiBPerS: {
+    type: 'integer',
+    min: 0,
+    max: 1_000_000,
+    default: 0,
+    pveName: 'migration-bandwidth',
+    help: 'MiB/s for each live migration; 0 is unlimited',
+    since: 5,
+  },
   /** Live migrations send the guest's memory unencrypted, which is faster. */
-  migrationTrusted: { type: 'boolean', default: false, pveName: 'migration-trusted', since: 6 },
+  migrationTrusted: {
+    type: 'boolean',
+    default: false,
+    pveName: 'migration-trusted',
+    help: 'Migrate unencrypted, because the network is trusted',
+    since: 6,
+  },
   /** `holdfast mute` writes it, and only status/warnings/mutes.ts reads it. */
   mutedWarnings: {
     type: 'text',
@@ -468,6 +612,7 @@ export const clusterOptions = {
       rule: 'entries such as no-failover-target,vm:100,2030-01-31T00:00:00Z, separated by spaces',
     },
     pveName: 'muted-warnings',
+    help: "The warnings that are muted, as 'holdfast mute' writes them",
     since: 5,
   },
 } as const satisfies Readonly<Record<string, ClusterOption>>;
