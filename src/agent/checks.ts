@@ -10,9 +10,16 @@ import { withoutRemedy } from '../core/problem.js';
 import type { Obstacle } from '../core/protocol/messages.js';
 import { type ClusterState, type Command, limits, type ServiceRecord } from '../core/state/cluster-state.js';
 import { type DataSite, siteOf } from '../core/state/data-evidence.js';
-import { dependsOnOthers, type LocatedDisks } from '../core/state/disk-locations.js';
+import type { LocatedDisks } from '../core/state/disk-locations.js';
 import {
+  consequencesOf,
   type Finding,
+  isAboutLeaving,
+  keepsOffNode,
+  obstacleFieldsOf,
+  preventsStart,
+} from '../ports/finding.js';
+import {
   type Guests,
   hasDisks,
   type Place,
@@ -190,7 +197,7 @@ export class Checks {
   #nextObstacle(nowMs: number): string | undefined {
     if (nowMs < this.#obstacleDueMs) return undefined;
     this.#obstacleDueMs = nowMs + obstacleGapMs;
-    for (const [sid, findings] of this.#found) if (findings.some(({ prevents }) => prevents)) return sid;
+    for (const [sid, findings] of this.#found) if (findings.some(preventsStart)) return sid;
     return undefined;
   }
 
@@ -210,7 +217,7 @@ export class Checks {
 
   /** Returns why this node does not have the resource's data, according to the last check. */
   dataRefusalOf(sid: string): string | undefined {
-    return this.#found.get(sid)?.find(({ isAboutData, prevents }) => isAboutData && prevents)?.text;
+    return this.#found.get(sid)?.find((each) => each.isAboutData && preventsStart(each))?.text;
   }
 
   async #check(resource: ResourceDefinition) {
@@ -230,7 +237,7 @@ export class Checks {
   }
 
   #noteRefusal(sid: string, found: readonly Finding[]): void {
-    const refusal = found.find(({ preventsMigration }) => preventsMigration);
+    const refusal = found.find(isAboutLeaving);
     if (refusal === undefined) this.#refusals.delete(sid);
     else if (this.#refusals.get(sid)?.reason !== cut(withoutRemedy(refusal)))
       this.#refusals.set(sid, shortened({ sid, ...refusal, reason: withoutRemedy(refusal) }));
@@ -270,19 +277,17 @@ export class Checks {
       const service = services[sid];
       if (service === undefined) continue;
       const shared = common.get(typeOf(sid)) ?? null;
-      const findings: readonly Finding[] =
-        shared === null ? own : [...own, { ...shared, prevents: true, isFinal: true }];
+      const findings: readonly Finding[] = shared === null ? own : [...own, { ...shared, effect: 'cannot-run' }];
       for (const finding of findings) {
-        const { text, remedy, prevents, isFinal, concerns, isAboutData } = finding;
-        if (finding.preventsMigration || (prevents && !isFinal && dependsOnOthers(service))) continue;
+        const { text, remedy, isAboutData } = finding;
+        if (isAboutLeaving(finding) || (preventsStart(finding) && !keepsOffNode(finding, service))) continue;
         // It may have arrived since the check.
-        if (runsHere(service) && (prevents || concerns !== undefined || finding === runsTwice)) continue;
+        if (runsHere(service) && (!consequencesOf(finding).warns || finding === runsTwice)) continue;
         const isMarked = remedy !== undefined && text.length <= limits.obstacleText;
         obstacles.push({
           sid,
           text: text.slice(0, limits.obstacleText),
-          prevents,
-          ...(concerns && { concerns }),
+          ...obstacleFieldsOf(finding),
           ...(isAboutData && { isAboutData }),
           ...(isMarked && { remedyAt: text.length - remedy.length }),
         });

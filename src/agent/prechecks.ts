@@ -2,7 +2,7 @@
 
 import { typeOf } from '../core/names.js';
 import type { PrecheckedResource, Sighting } from '../core/protocol/messages.js';
-import { dependsOnOthers } from '../core/state/disk-locations.js';
+import { keepsOffNode } from '../ports/finding.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
 
 /** The asker waits a little longer for the reply. */
@@ -48,7 +48,7 @@ async function sightingOf(
   if (nodeId === selfId && withOld?.effect === 'unprobed') return { about, problem: withOld.problem, effect: 'slow' };
   const unprobed = [withOld, withNew].find((each) => each?.effect === 'unprobed');
   if (unprobed) return { about, ...unprobed };
-  const obstacle = findings.find(({ prevents, isFinal }) => prevents && (isFinal || !dependsOnOthers(resource)));
+  const obstacle = findings.find((finding) => keepsOffNode(finding, resource));
   const problem = obstacle?.text ?? withNew?.problem;
   return problem === undefined ? null : { about, problem, effect: 'obstacle' };
 }

@@ -2,7 +2,8 @@
 
 import { HoldfastError } from '../core/errors.js';
 import { withoutRemedy } from '../core/problem.js';
-import type { Finding, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
+import type { Finding } from '../ports/finding.js';
+import type { ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
 
 export interface Wish {
   /** The client asks for fixes. */

@@ -7,10 +7,12 @@ import { isUsable } from '../core/fencing/watchdog-control.js';
 import { compareText, typeOf } from '../core/names.js';
 import { nameOfChoice } from '../core/placement/rules.js';
 import { textsOf } from '../core/problem.js';
+import type { Obstacle } from '../core/protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
 import { mayRun } from '../core/state/service-states.js';
 import { newestDefinitionOn, unstoredProblem } from '../core/state/unstored.js';
-import type { Finding, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
+import { isAboutLeaving, obstacleFieldsOf } from '../ports/finding.js';
+import type { ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
 import type { Protection } from '../ports/watchdog.js';
 import { brokenLinkWarnings } from '../status/migration-network.js';
 import { type HostAccess, noHosts } from './changes/planned-change.js';
@@ -91,8 +93,10 @@ export async function checkResource(
   ];
   const own = await agent.checks.of(resource).then(
     (findings) => {
-      warnings.push(...textsOf(findings.filter(({ preventsMigration }) => preventsMigration)));
-      const obstacles = findings.filter(({ preventsMigration }) => !preventsMigration);
+      warnings.push(...textsOf(findings.filter(isAboutLeaving)));
+      const obstacles = findings
+        .filter((each) => !isAboutLeaving(each))
+        .map((each) => ({ text: each.text, ...obstacleFieldsOf(each) }));
       return { ...self, ...verdictOn([...refusals, ...forbidding(cluster?.selfId ?? 0), ...obstacles, ...lacks]) };
     },
     (error: Error) => ({
@@ -116,7 +120,7 @@ export async function checkResource(
   return { report: { sid, warnings, nodes: [own, ...reports].sort((a, b) => compareText(a.node, b.node)) }, fixed };
 }
 
-type Objection = Pick<Finding, 'text' | 'prevents' | 'concerns'>;
+type Objection = Pick<Obstacle, 'text' | 'prevents' | 'concerns'>;
 
 /** Returns the restricted group or strict rule that keeps the resource off the node. */
 function ruleRefusals(agent: InspectedAgent, sid: string, nodeId: number): Objection[] {

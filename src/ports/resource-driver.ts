@@ -4,12 +4,13 @@ import type { Outcome } from '../core/lrm/outcome.js';
 import type { MigrationBlocker } from '../core/migration-blocker.js';
 import type { Problem } from '../core/problem.js';
 import { problem } from '../core/problem.js';
-import type { HostGuest, Obstacle, Sighting, VmOutline } from '../core/protocol/messages.js';
+import type { HostGuest, Sighting, VmOutline } from '../core/protocol/messages.js';
 import type { DataSite } from '../core/state/data-evidence.js';
 import type { DiskOwner, LocatedDisks } from '../core/state/disk-locations.js';
 import type { CommonSettings } from '../core/state/settings.js';
 import type { TpmState } from '../core/state/tpm.js';
 import type { UnstoredPart } from '../core/state/unstored.js';
+import type { Finding } from './finding.js';
 
 /** A resource with its settings, which are absent while it is being added. */
 export interface ResourceDefinition
@@ -217,20 +218,6 @@ export interface AgentDescription {
   }[];
 }
 
-/** An obstacle to running a resource on this node. */
-export interface Finding extends Problem, Pick<Obstacle, 'prevents' | 'concerns' | 'isAboutData'> {
-  /** Fixes it. Absent if an operator has to. */
-  readonly fix?: () => Promise<void>;
-  /** No resource that it depends on can remove the cause. */
-  readonly isFinal?: true;
-  /** It does not keep the resource from being added. */
-  readonly isAdvisory?: true;
-  /** It can run here, but its live migration from here would be refused. */
-  readonly preventsMigration?: true;
-  /** With `preventsMigration`: it has failed for these nodes, and is not known to fail for others. */
-  readonly targets?: readonly string[];
-}
-
 /** See `Sighting`. */
 export interface Precheck {
   readonly effect: 'obstacle' | 'unprobed';
@@ -248,7 +235,7 @@ export interface Flaw {
 /** Finding for a resource that runs on this node although its place is `elsewhere`. */
 export const runsTwice: Finding = {
   ...problem('it is running there too, so it runs twice', 'stop that copy, which was started outside Holdfast'),
-  prevents: false,
+  effect: 'unsafe',
 };
 
 /** Reaches the agent inside a VM. */

@@ -5,7 +5,8 @@ import t from 'tap';
 import { Checks } from '../../src/agent/checks.js';
 import { apply } from '../../src/core/state/apply/apply.js';
 import { emptyState } from '../../src/core/state/cluster-state.js';
-import type { Finding, ResourceDefinition } from '../../src/ports/resource-driver.js';
+import type { Finding } from '../../src/ports/finding.js';
+import type { ResourceDefinition } from '../../src/ports/resource-driver.js';
 import { world } from '../fixtures/agent/fake-ports.js';
 import { add } from '../fixtures/core/add-resource.js';
 
@@ -66,5 +67,5 @@ t.test('slow checks take a tenth of the time, once each resource has a result', 
 });
 
 t.test('a blocked resource is checked again without a rest', async (t) => {
-  t.same((await beginnings(10_000, [{ text: 'no disk', prevents: true }])).slice(0, 5), [0, 10, 20, 30, 40]);
+  t.same((await beginnings(10_000, [{ text: 'no disk', effect: 'cannot-run-yet' }])).slice(0, 5), [0, 10, 20, 30, 40]);
 });

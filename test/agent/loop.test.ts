@@ -6,7 +6,7 @@ import { HoldfastError } from '../../src/core/errors.js';
 import { lastIndex } from '../../src/core/log/log.js';
 import { reportsOfBugs } from '../../src/core/protocol/bugs.js';
 import type { Command } from '../../src/core/state/cluster-state.js';
-import type { Finding } from '../../src/ports/resource-driver.js';
+import type { Finding } from '../../src/ports/finding.js';
 import type { AgentEvent, StatusReport } from '../../src/status/report.js';
 import { statusReport } from '../../src/status/status.js';
 import { codeOf, configuration, type World, world } from '../fixtures/agent/fake-ports.js';
@@ -379,27 +379,27 @@ t.test('a node that has never measured its load reports it as unknown, after a f
 });
 
 t.test('a persistent finding does not keep the node busy', async (t) => {
-  for (const [prevents, least, most] of [
-    [false, 5, 7],
-    [true, 55, 75],
+  for (const [effect, least, most] of [
+    ['unsafe', 5, 7],
+    ['cannot-run-yet', 55, 75],
   ] as const) {
     const all = world();
     let checks = 0;
-    const check = async (): Promise<readonly Finding[]> => [{ text: `finding ${++checks}`, prevents }];
+    const check = async (): Promise<readonly Finding[]> => [{ text: `finding ${++checks}`, effect }];
     Object.assign(all.driver, { check });
     await all.settle();
     const asked = all.agent.request({ ...addWith('ocf:a'), requested: 'stopped' });
     for (let second = 0; second < 330; second++) await all.settle(1_000);
     await asked;
-    t.ok(checks >= least && checks <= most, `${checks} checks of a ${prevents ? 'blocked resource' : 'warning'}`);
+    t.ok(checks >= least && checks <= most, `${checks} checks of a resource that is ${effect}`);
   }
 });
 
 t.test('every resource is checked periodically, and the load report carries the findings', async (t) => {
   const node = () => ({ cpus: 4, memoryBytes: 8, usedCpus: 1, usedMemoryBytes: 1 });
   const all = world(undefined, { loads: { node, otherGuests: () => 0, services: () => [] } });
-  const missing = { text: 'its disk is missing: mount it', prevents: true };
-  const atBoot = { text: 'it starts at boot: disable it', prevents: false };
+  const missing: Finding = { text: 'its disk is missing: mount it', effect: 'cannot-run-yet' };
+  const atBoot: Finding = { text: 'it starts at boot: disable it', effect: 'unsafe' };
   let answer: () => Promise<readonly Finding[]> = async () => [missing, atBoot];
   Object.assign(all.driver, { check: () => answer() });
   const told = () => all.agent.node.cluster?.peers.get(1)?.load?.obstacles;
@@ -411,10 +411,10 @@ t.test('every resource is checked periodically, and the load report carries the 
   };
   await change({ ...addWith('ocf:a'), requested: 'stopped' });
   await all.settle(80_000);
-  t.same(
-    told(),
-    [missing, atBoot].map((finding) => ({ sid: 'ocf:a', ...finding })),
-  );
+  t.same(told(), [
+    { sid: 'ocf:a', text: missing.text, prevents: true },
+    { sid: 'ocf:a', text: atBoot.text, prevents: false },
+  ]);
   answer = () => Promise.reject(new Error('the disk does not answer'));
   await all.settle(80_000);
   t.equal(told()?.length, 2, 'the last result remains while the check is inconclusive');
@@ -425,7 +425,7 @@ t.test('every resource is checked periodically, and the load report carries the 
   t.ok(all.driver.running.has('ocf:a'));
   answer = async () => [missing, atBoot];
   await all.settle(80_000);
-  t.same(told(), [{ sid: 'ocf:a', ...atBoot }], 'what runs here can run here');
+  t.same(told(), [{ sid: 'ocf:a', text: atBoot.text, prevents: false }], 'what runs here can run here');
   t.ok(warnings(all).includes('ocf:a on node1: it starts at boot: disable it'));
   t.equal(report(all).warnings.find(({ about }) => about === 'services')?.remedy, 'disable it');
 });

@@ -29,7 +29,7 @@ import { compileRules } from '../../src/core/placement/compiled-rules.js';
 import type { LrmReport, Obstacle } from '../../src/core/protocol/messages.js';
 import { apply } from '../../src/core/state/apply/apply.js';
 import { type ClusterState, type Command, emptyState, type Rule } from '../../src/core/state/cluster-state.js';
-import type { Finding } from '../../src/ports/resource-driver.js';
+import type { Finding } from '../../src/ports/finding.js';
 import { commandSchema } from '../../src/wire/schema.js';
 import { noFenceDevices } from '../fixtures/agent/no-fence-devices.js';
 import { add } from '../fixtures/core/add-resource.js';
@@ -148,7 +148,7 @@ const unused = (): never => {
 
 t.test('a resource that cannot run on this node is not added, unless it is for another node', async (t) => {
   const cluster = new Cluster();
-  cluster.findings = [{ text: 'its disk is missing: mount it', prevents: true }];
+  cluster.findings = [{ text: 'its disk is missing: mount it', effect: 'cannot-run-yet' }];
   const add = { sid: 'vm:1' } as const;
   await t.rejects(planAdd(cluster.context, add), {
     code: 'HF_CONFLICT',
@@ -165,7 +165,7 @@ t.test('a resource that would start at boot is not added, unless that is fixed',
   const cluster = new Cluster();
   const fixed: string[] = [];
   const fix = async () => void fixed.push('vm:1');
-  cluster.findings = [{ text: 'it starts at boot: disable it', prevents: false, fix }];
+  cluster.findings = [{ text: 'it starts at boot: disable it', effect: 'unsafe', fix }];
   const add = { sid: 'vm:1', node: 'node2' } as const;
   await t.rejects(planAdd(cluster.context, add), {
     code: 'HF_CONFLICT',
@@ -182,7 +182,7 @@ t.test('a resource that would start at boot is not added, unless that is fixed',
 
 t.test('an advisory finding is a warning of the addition', async (t) => {
   const cluster = new Cluster();
-  cluster.findings = [{ text: 'it cannot blocklist', prevents: false, isAdvisory: true }];
+  cluster.findings = [{ text: 'it cannot blocklist', effect: 'advice' }];
   t.same((await planAdd(cluster.context, { sid: 'vm:1' })).warnings, ['it cannot blocklist']);
 });
 

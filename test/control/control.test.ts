@@ -8,7 +8,8 @@ import { parseMutation } from '../../src/control/changes/table.js';
 import type { ResourceConfig } from '../../src/control/control.js';
 import { LocalControl } from '../../src/control/local-control.js';
 import { HoldfastError } from '../../src/core/errors.js';
-import type { DefinedVms, Finding } from '../../src/ports/resource-driver.js';
+import type { Finding } from '../../src/ports/finding.js';
+import type { DefinedVms } from '../../src/ports/resource-driver.js';
 import type { ReportInput } from '../../src/status/input.js';
 import type { StatusReport, TimingReport } from '../../src/status/report.js';
 import { statusReport } from '../../src/status/status.js';
@@ -481,7 +482,7 @@ t.test('what may harm a resource is fixed on its node, and in the cluster', asyn
     here.fixed++;
     return 'sound';
   };
-  const atBoot: Finding = { text: "it starts at boot: run 'x'", prevents: false, fix: disable };
+  const atBoot: Finding = { text: "it starts at boot: run 'x'", effect: 'unsafe', fix: disable };
   Object.assign(driver, {
     check: async () => (here.startsAtBoot ? [atBoot] : []),
     vms: flawedVms(repair),

@@ -6,8 +6,8 @@ import { checkingDrivers } from '../fixtures/configuration.js';
 import { ServedCluster } from '../fixtures/sim/served-cluster.js';
 
 const check: NonNullable<ResourceDriver['check']> = async ({ parameters: { state } }) => {
-  if (state === '/missing') return [{ text: 'it does not exist: install it', prevents: true }];
-  return state === '/enabled' ? [{ text: 'it starts at boot: disable it', prevents: false }] : [];
+  if (state === '/missing') return [{ text: 'it does not exist: install it', effect: 'cannot-run-yet' }];
+  return state === '/enabled' ? [{ text: 'it starts at boot: disable it', effect: 'unsafe' }] : [];
 };
 
 /** ocf:a runs on node3, and ocf:b with these options. */

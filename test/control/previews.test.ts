@@ -4,7 +4,8 @@ import t, { type Test } from 'tap';
 import { diagnose } from '../../src/cli/doctor/checks.js';
 import type { HostAccess } from '../../src/control/changes/planned-change.js';
 import { problem } from '../../src/core/problem.js';
-import type { Finding, ResourceDriver } from '../../src/ports/resource-driver.js';
+import type { Finding } from '../../src/ports/finding.js';
+import type { ResourceDriver } from '../../src/ports/resource-driver.js';
 import { checkingDrivers, domainXml } from '../fixtures/configuration.js';
 import { add } from '../fixtures/core/add-resource.js';
 import { healthy } from '../fixtures/doctor-facts.js';
@@ -47,9 +48,7 @@ t.test('what is running is adopted, and not started', async (t) => {
 t.test('a migration that libvirt would refuse is not promised', async (t) => {
   const { cluster, world, preview } = await start(t);
   await request(world, { ...add('vm:1'), nodeId: 2 }, { ...add('vm:2'), nodeId: 2 });
-  let refusals: Finding[] = [
-    { ...problem('it has snapshots', 'delete them'), prevents: false, isAdvisory: true, preventsMigration: true },
-  ];
+  let refusals: Finding[] = [{ ...problem('it has snapshots', 'delete them'), effect: 'cannot-migrate-away' }];
   const check: ResourceDriver['check'] = async ({ sid }) => (sid === 'vm:1' ? refusals : []);
   for (const { drivers } of world.nodes) Object.assign(drivers.get('vm') ?? {}, { check });
   await world.runFor(150_000);

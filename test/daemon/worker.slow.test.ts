@@ -148,7 +148,7 @@ t.test('a worker answers as the agent would, while the cluster changes', async (
 t.test('a fix that a driver offers is made in the agent, and its errors keep their codes', async (t) => {
   let fixes = 0;
   const check = async () =>
-    fixes > 0 ? [] : [{ text: 'it is enabled', prevents: true, fix: async () => void fixes++ }];
+    fixes > 0 ? [] : [{ text: 'it is enabled', effect: 'cannot-run-yet', fix: async () => void fixes++ }];
   const { world, control, add } = await start(t);
   Object.assign(world.node(1).agent?.checks ?? {}, { of: check });
   t.match(await control.changes.preview(add('ocf:b', { fix: true })), { warnings: ['would be fixed: it is enabled'] });

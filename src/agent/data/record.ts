@@ -29,24 +29,25 @@ import {
   type LocatedDisks,
   type RecordedLocation,
 } from '../../core/state/disk-locations.js';
-import type { Finding, ResourceDefinition } from '../../ports/resource-driver.js';
+import { type Finding, preventsStart } from '../../ports/finding.js';
+import type { ResourceDefinition } from '../../ports/resource-driver.js';
 
 /** Returns a finding for the first path under which this node is not known to have the resource's data. */
 export function sharingFindings(resource: ResourceDefinition, located: LocatedDisks, site: DataSite): Finding[] {
   const findings = doubtsAbout(resource, located, site).flatMap((doubt) => findingOn(doubt, resource, site) ?? []);
   // A long chain of snapshots would repeat one cause for each of its files.
-  const first = findings.find(({ prevents }) => prevents) ?? findings[0];
+  const first = findings.find(preventsStart) ?? findings[0];
   return first === undefined ? [] : [{ ...first, isAboutData: true }];
 }
 
 function findingOn(doubt: DataDoubt, resource: ResourceDefinition, site: DataSite): Finding | null {
-  const warning = (effect: string): Finding => ({ ...problemOf(doubt, resource, site, effect), prevents: false });
+  const warning = (result: string): Finding => ({ ...problemOf(doubt, resource, site, result), effect: 'unsafe' });
   const isBarred = isBarring(doubt, resource, site);
   // The record is about to follow it here.
   if (resource.place === 'here' && (doubt.recorded?.nodeId !== site.nodeId || doubt.kind === 'unread')) return null;
   if (resource.place === 'here') return isBarred ? warning(', so it would not start here again') : null;
   if (mayClearUp(doubt, resource)) return null;
-  if (isBarred) return { ...problemOf(doubt, resource, site), prevents: true, isFinal: true };
+  if (isBarred) return { ...problemOf(doubt, resource, site), effect: 'cannot-run' };
   // A missing disk is reported by the driver.
   if ((doubt.found === null && doubt.kind === 'different') || doubt.kind === 'unread') return null;
   return warning(

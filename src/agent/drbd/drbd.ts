@@ -5,7 +5,8 @@ import type { LocalNode } from '../../core/node/local-node.js';
 import type { Command } from '../../core/state/cluster-state.js';
 import type { Clock } from '../../ports/clock.js';
 import type { Drbd } from '../../ports/drbd.js';
-import type { Finding, OperationResult, ResourceDriver, ResourceOperation } from '../../ports/resource-driver.js';
+import type { Finding } from '../../ports/finding.js';
+import type { OperationResult, ResourceDriver, ResourceOperation } from '../../ports/resource-driver.js';
 import { DrbdPromotion } from './promotion.js';
 import { DrbdRecorder } from './record.js';
 import { type DrbdUser, devicesOf, findingsOn, type Replica, replicaOf } from './replica.js';
@@ -58,7 +59,7 @@ export class AgentDrbd {
       return findingsOn(resource, (await this.finder())(resource));
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
-      return [{ text: error.message, prevents: false }];
+      return [{ text: error.message, effect: 'unsafe' }];
     }
   }
 

@@ -4,7 +4,8 @@ import { sortedUnique, typeOf } from '../../core/names.js';
 import { type Problem, problem } from '../../core/problem.js';
 import type { DrbdRecord, DrbdReport } from '../../core/state/drbd.js';
 import { type DrbdResource, worstOf } from '../../ports/drbd.js';
-import type { Finding, ResourceDefinition, ResourceDriver } from '../../ports/resource-driver.js';
+import type { Finding } from '../../ports/finding.js';
+import type { ResourceDefinition, ResourceDriver } from '../../ports/resource-driver.js';
 
 export type DrbdUser = ResourceDefinition & { readonly drbd?: DrbdRecord };
 
@@ -74,23 +75,27 @@ function unknownDevice(path: string): Problem {
 }
 
 export function findingsOn(resource: DrbdUser, replica: Replica): Finding[] {
-  const hazards = replica.parts.flatMap(({ flaw, hazard }) => (flaw || !hazard ? [] : { ...hazard, prevents: false }));
+  const hazards = replica.parts.flatMap(({ flaw, hazard }): Finding | [] =>
+    flaw || !hazard ? [] : { ...hazard, effect: 'unsafe' },
+  );
   if (replica.isManaged) {
     const obstacle = obstacleTo(replica);
     // The status shows only what does not prevent a start. On the primary, it endangers the next failover.
-    const prevents = !replica.parts.some(({ state }) => state.isPrimary);
-    return obstacle === null ? hazards : [{ ...obstacle, prevents, isFinal: true }];
+    const isPrimary = replica.parts.some(({ state }) => state.isPrimary);
+    return obstacle === null ? hazards : [{ ...obstacle, effect: isPrimary ? 'unsafe' : 'cannot-run' }];
   }
   // Nobody promotes a secondary for it. With `replicated`, the operator keeps both nodes primary.
   const isVouchedFor = resource.unsharedDisks === 'replicated';
-  const flaws = replica.parts.flatMap(({ flaw, isShared, state }) => {
-    const prevents = !isShared && !state.isPrimary;
-    return flaw === null || (isVouchedFor && !prevents) ? [] : { ...flaw, prevents };
+  const flaws = replica.parts.flatMap(({ flaw, isShared, state }): Finding | [] => {
+    const isUsable = isShared || state.isPrimary;
+    return flaw === null || (isVouchedFor && isUsable)
+      ? []
+      : { ...flaw, effect: isUsable ? 'unsafe' : 'cannot-run-yet' };
   });
   if (isVouchedFor) return flaws;
   // Nothing is known about the settings of such a device.
   return [
-    ...(replica.missing === null ? [] : [{ ...unknownDevice(replica.missing), prevents: true }]),
+    ...(replica.missing === null ? [] : [{ ...unknownDevice(replica.missing), effect: 'cannot-run-yet' } as const]),
     ...flaws,
     ...hazards,
   ];

@@ -2,7 +2,6 @@
 
 import { HoldfastError } from '../../core/errors.js';
 import { loggedNodeName } from '../../core/names.js';
-import { textsOf } from '../../core/problem.js';
 import type { NodePriority, ServiceRecord } from '../../core/state/cluster-state.js';
 import { dependsOnOthers } from '../../core/state/disk-locations.js';
 import { asConfigured } from '../../core/state/pending-change.js';
@@ -10,6 +9,7 @@ import { rulesNaming } from '../../core/state/references.js';
 import { guestAgentProbe } from '../../core/state/settings.js';
 import { mayBeActive } from '../../core/state/workloads.js';
 import { list } from '../../core/text.js';
+import { consequencesOf } from '../../ports/finding.js';
 import type { ResourceDefinition } from '../../ports/resource-driver.js';
 import { driverOf } from '../drivers.js';
 import { eachPart, type Part, partsIn, type Scene } from './scene.js';
@@ -87,22 +87,25 @@ async function judgeFindings(
   // What the agent's checks find counts for the managed resource, which still has its old parameters.
   const all =
     verb === 'added' ? await scene.checks.of(resource) : ((await driverOf(scene, sid).check?.(resource)) ?? []);
-  for (const finding of all.filter(({ prevents, isAdvisory }) => (prevents ? mayStartHere : !isAdvisory))) {
-    const { text, prevents, fix } = finding;
+  const advice: string[] = [];
+  for (const finding of all) {
+    const { text, fix } = finding;
+    const { add } = consequencesOf(finding);
+    if (add === 'advised') advice.push(scene.parts.length > 1 ? `${sid}: ${text}` : text);
+    const isLocal = add === 'refused-here';
+    if (add === 'advised' || (isLocal && !mayStartHere)) continue;
     if (fix !== undefined && scene.scope.fixes) scene.fixes.push(finding);
-    else if (prevents && (scene.scope.isForced || isMeantForOthers(scene, resource))) {
+    else if (isLocal && (scene.scope.isForced || isMeantForOthers(scene, resource))) {
       const sids = prevented.get(text) ?? [];
       prevented.set(text, sids);
       sids.push(sid);
     } else {
       const how = fix === undefined || verb === 'changed' ? '' : ', or repeat the command with --fix';
-      const what = prevents ? 'cannot run on this node' : `was not ${verb}`;
+      const what = isLocal ? 'cannot run on this node' : `was not ${verb}`;
       throw new HoldfastError('HF_CONFLICT', `${sid} ${what}, because ${text}${how}`);
     }
   }
-  return textsOf(all.filter(({ isAdvisory }) => isAdvisory)).map((text) =>
-    scene.parts.length > 1 ? `${sid}: ${text}` : text,
-  );
+  return advice;
 }
 
 /** True if its group or a rule prefers all its nodes to this one. */

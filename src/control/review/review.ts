@@ -5,7 +5,7 @@
 
 import { tryOut } from '../../core/state/apply/apply.js';
 import { type ClusterState, type Command, isBatchPart, partsOf } from '../../core/state/cluster-state.js';
-import type { Finding } from '../../ports/resource-driver.js';
+import type { Finding } from '../../ports/finding.js';
 import type { ChangeContext } from '../changes/planned-change.js';
 import { findRunning } from './adoption.js';
 import { reviewChannels } from './channels.js';

@@ -2,7 +2,7 @@
 
 import type { HoldfastError } from '../../core/errors.js';
 import type { BatchPart, ClusterState } from '../../core/state/cluster-state.js';
-import type { Finding } from '../../ports/resource-driver.js';
+import type { Finding } from '../../ports/finding.js';
 import type { ChangeContext } from '../changes/planned-change.js';
 
 export type Part<Type extends BatchPart['type']> = BatchPart & { readonly type: Type };

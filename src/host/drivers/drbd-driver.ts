@@ -5,9 +5,9 @@
 
 import { HoldfastError } from '../../core/errors.js';
 import { type Drbd, drbdPathOf } from '../../ports/drbd.js';
+import type { Finding } from '../../ports/finding.js';
 import type {
   DriverOutcome,
-  Finding,
   OperationResult,
   ResourceDefinition,
   ResourceDriver,

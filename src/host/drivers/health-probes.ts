@@ -41,14 +41,14 @@ export function withProbes(
       const probe = parseProbe(definition.probe ?? '');
       const obstacle = probe?.type === 'guest-agent' ? driver.vms?.guestAgent.obstacleOf(definition) : null;
       if (obstacle)
-        return [...found, { text: `its probe cannot reach a guest agent, because ${obstacle}`, prevents: false }];
+        return [...found, { text: `its probe cannot reach a guest agent, because ${obstacle}`, effect: 'unsafe' }];
       if (probe?.type !== 'command') return found;
       const isMissing = await access(probe.file, constants.X_OK).then(
         () => false,
         () => true,
       );
       const text = `its probe cannot run ${probe.file}: install that program, or change the probe`;
-      return isMissing ? [...found, { text, prevents: false }] : found;
+      return isMissing ? [...found, { text, effect: 'unsafe' }] : found;
     },
     run: async (operation, definition, timeoutMs) => {
       const mayHang = operation === 'stop' && timeoutMs === undefined && probes.hasFailed(definition);

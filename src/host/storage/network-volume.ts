@@ -5,7 +5,7 @@ import { readdir } from 'node:fs/promises';
 import { machine } from 'node:os';
 import { join } from 'node:path';
 import { type Problem, problem } from '../../core/problem.js';
-import type { Finding } from '../../ports/resource-driver.js';
+import type { Finding } from '../../ports/finding.js';
 import type { Answer, StorageReader } from '../health/storage-monitor.js';
 import { runProgram } from '../os/programs.js';
 import type { ProbeResult } from './disk-reads.js';
@@ -110,7 +110,12 @@ export abstract class NetworkVolume implements Volume {
       case 'hangs':
         throw new Error(`the disk ${this.label} does not answer`);
       case 'no-driver':
-        return [{ ...problem(`${cannot} without a driver`, 'install the package qemu-block-extra'), prevents: true }];
+        return [
+          {
+            ...problem(`${cannot} without a driver`, 'install the package qemu-block-extra'),
+            effect: 'cannot-run-yet',
+          },
+        ];
       case 'failed':
         return [
           this.findingOn(
@@ -123,7 +128,7 @@ export abstract class NetworkVolume implements Volume {
   }
 
   protected findingOn(failure: Problem): Finding {
-    return { ...failure, prevents: true };
+    return { ...failure, effect: 'cannot-run-yet' };
   }
 
   async remarks(): Promise<readonly Problem[]> {

@@ -1,7 +1,7 @@
 /** What all volumes have in common that QEMU opens by a path. */
 
 import type { Problem } from '../../core/problem.js';
-import type { Finding } from '../../ports/resource-driver.js';
+import type { Finding } from '../../ports/finding.js';
 import { packageFile } from '../package-files.js';
 import type { ProbeResult } from './disk-reads.js';
 import type { InspectedPath } from './paths.js';

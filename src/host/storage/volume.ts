@@ -2,7 +2,7 @@
 
 import type { Problem } from '../../core/problem.js';
 import type { DiskLocation } from '../../core/state/disk-locations.js';
-import type { Finding } from '../../ports/resource-driver.js';
+import type { Finding } from '../../ports/finding.js';
 import type { StorageCondition } from '../../ports/storage-watch.js';
 import type { Question, StorageReader } from '../health/storage-monitor.js';
 import type { Mount } from '../os/mounts.js';

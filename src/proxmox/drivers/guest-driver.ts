@@ -12,9 +12,9 @@ import { problem } from '../../core/problem.js';
 import { freezeLimitOf } from '../../core/state/freeze-limit.js';
 import { carryOut, forcedOff, running, stopped, unclear } from '../../host/drivers/outcomes.js';
 import { controlGroupUsage } from '../../host/drivers/systemd/control-group.js';
+import type { Finding } from '../../ports/finding.js';
 import type {
   DriverOutcome,
-  Finding,
   Guests,
   HealthNeeds,
   OperationResult,
@@ -372,7 +372,7 @@ export class GuestDriver implements ResourceDriver {
     const before = known.guests.get(sid);
     const guest = before && (await preconditions.update(before, known)) ? (await files.read()).guests.get(sid) : before;
     const found = guest === undefined ? null : missingHere(guest, self);
-    return found === null ? [] : [{ ...found, prevents: true, isFinal: true }];
+    return found === null ? [] : [{ ...found, effect: 'cannot-run' }];
   }
 
   async findUsage({ sid, cpus = 0, memoryMiB = 0 }: ResourceDefinition): Promise<UsageReader> {

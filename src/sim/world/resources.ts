@@ -350,13 +350,13 @@ class SimDriver implements ResourceDriver {
       // Otherwise the check would seem slow, and the agent would rest after it.
       world.settle();
       const isUnfit = resources.unfit.some((each) => each.isReported && each.sid === sid && each.nodeId === nodeId);
-      if (isUnfit) return [{ text: missingDevice, prevents: true, isFinal: true }];
+      if (isUnfit) return [{ text: missingDevice, effect: 'cannot-run' }];
       // Whoever repairs the node also runs `check --fix`.
       if (this.#refusedStarts.has(sid) && resources.isUnfit(sid, nodeId))
-        return [{ text: missingDevice, prevents: false, isAdvisory: true, concerns: 'refusal' }];
+        return [{ text: missingDevice, effect: 'last-resort' }];
       const { unmigratableToId, refusesMigration } = resources.traits.get(sid) ?? {};
-      const asTarget = { text: refusal, prevents: false, concerns: 'migration' } as const;
-      const asSource = { text: refusal, prevents: false, isAdvisory: true, preventsMigration: true } as const;
+      const asTarget = { text: refusal, effect: 'cannot-migrate-here' } as const;
+      const asSource = { text: refusal, effect: 'cannot-migrate-away' } as const;
       return [...(unmigratableToId === nodeId ? [asTarget] : []), ...(refusesMigration ? [asSource] : [])];
     };
     this.locateDisks = async (resource) => {

@@ -51,17 +51,23 @@ for (const debian of debians) {
     for (const [situation, text] of Object.entries(hazards)) {
       const found = await after('drbd', situation);
       t.equal(found?.flaw, null, situation);
-      t.match(findingsWith(found ? [found] : [], '/dev/drbd1'), { length: 1, 0: { text, prevents: false } }, situation);
+      t.match(
+        findingsWith(found ? [found] : [], '/dev/drbd1'),
+        { length: 1, 0: { text, effect: 'unsafe' } },
+        situation,
+      );
     }
   });
 
   t.test(`Debian ${debian}: a resource that drbdadm ignores is not promoted`, async (t) => {
     const { after, drbd } = fakeDrbd(t, debian);
     t.match((await after('drbd host renamed'))?.flaw, { text: /ignores/, remedy: /'on paris'/ });
-    t.match(findingsWith(await drbd.read(), '/dev/drbd1'), [{ text: /ignores/, prevents: true }]);
+    t.match(findingsWith(await drbd.read(), '/dev/drbd1'), [{ text: /ignores/, effect: 'cannot-run' }]);
     t.match((await after('drbd address gone', 'drbd floating, address gone'))?.flaw?.text, /ignores/);
     t.match(findingsWith(await drbd.read(), '/dev/drbd11'), [{ text: /twin is up, but drbdadm does not know it/ }]);
-    t.match(findingsWith(await drbd.read(), '/dev/drbd7'), [{ text: /no device \/dev\/drbd7/, prevents: true }]);
+    t.match(findingsWith(await drbd.read(), '/dev/drbd7'), [
+      { text: /no device \/dev\/drbd7/, effect: 'cannot-run-yet' },
+    ]);
   });
 
   t.test(`Debian ${debian}: DRBD 9 is shared storage if its quorum outlasts a node`, async (t) => {

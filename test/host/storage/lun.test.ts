@@ -15,7 +15,7 @@ function storageWith(t: Test, device: NonNullable<Parameters<Test['testdir']>[0]
 
 t.test('a read-only device bars a VM that writes to it', async (t) => {
   const lun = await storageWith(t, { ro: '1\n' }).volumeOf('/dev/drbd0');
-  t.match(await lun.check(true), [{ text: /read-only device/, prevents: true }]);
+  t.match(await lun.check(true), [{ text: /read-only device/, effect: 'cannot-run-yet' }]);
   t.same(await lun.check(false), []);
 });
 

@@ -100,7 +100,7 @@ const obstacles = [
 for (const [metadata, text] of obstacles) {
   t.test(`a check says no: ${text.source}`, async (t) => {
     const { driver, vm } = await node(t, lvmWith(t, metadata, null));
-    t.matchOnly(await driver.check(vm), [{ text, remedy: String, prevents: true }]);
+    t.matchOnly(await driver.check(vm), [{ text, remedy: String, effect: 'cannot-run-yet' }]);
   });
 }
 

@@ -54,7 +54,7 @@ t.test('a wrong key bars the node, but gets no running VM killed', async (t) => 
   const { driver, vm, server, kill } = await node(t);
   await driver.run('start', vm);
   server.opening = refused;
-  t.match(await driver.check(vm), [{ text: /any words/, prevents: true }]);
+  t.match(await driver.check(vm), [{ text: /any words/, effect: 'cannot-run-yet' }]);
   t.match(await kill(), { outcome: 'running' });
 });
 
@@ -62,7 +62,7 @@ t.test("a check names the package with QEMU's driver", async (t) => {
   const { driver, vm, server } = await node(t, rbd, { 'block-curl.so': '' });
   t.same(await driver.check(vm), [], 'the driver may be built in');
   server.opening = refused;
-  t.match(await driver.check(vm), [{ remedy: /qemu-block-extra/, prevents: true }]);
+  t.match(await driver.check(vm), [{ remedy: /qemu-block-extra/, effect: 'cannot-run-yet' }]);
 });
 
 t.test('a check warns of a Ceph user who cannot blocklist, and asks Ceph only once', async (t) => {
@@ -71,7 +71,7 @@ t.test('a check warns of a Ceph user who cannot blocklist, and asks Ceph only on
   t.same(await driver.check(vm), []);
   server.blocklist = 'denied';
   await driver.check(vm);
-  t.match(await driver.check(vm), [{ remedy: /profile rbd/, prevents: false, isAdvisory: true }]);
+  t.match(await driver.check(vm), [{ remedy: /profile rbd/, effect: 'advice' }]);
   t.equal(server.tests, 2);
 });
 

@@ -46,7 +46,7 @@ for (const debian of debians) {
   for (const [situation, path, text] of findings) {
     t.test(`Debian ${debian}: ${situation}, ${path}`, async (t) => {
       const found = await (await volumeOf(t, debian, situation, path)).check(true);
-      t.matchOnly(found, text === null ? [] : [{ text, remedy: String, prevents: true }]);
+      t.matchOnly(found, text === null ? [] : [{ text, remedy: String, effect: 'cannot-run-yet' }]);
     });
   }
 

@@ -11,9 +11,9 @@ import { HoldfastError } from '../../../core/errors.js';
 import type { SupervisedRestarts } from '../../../core/lrm/evidence.js';
 import { problem } from '../../../core/problem.js';
 import { dependsOnOthers, type LocatedDisks } from '../../../core/state/disk-locations.js';
+import type { Finding } from '../../../ports/finding.js';
 import {
   type DriverOutcome,
-  type Finding,
   isAssigned,
   type OperationResult,
   type Precheck,
@@ -107,10 +107,10 @@ export class ComposeDriver implements ResourceDriver {
       if (unlisted === undefined || resource.place !== 'being-added') return [];
       const remedy = 'set COMPOSE_PROFILES in its .env file, name its files with file=, or stop that service';
       return [
-        { ...problem(`its running service ${unlisted} would be left out of its next start`, remedy), prevents: false },
+        { ...problem(`its running service ${unlisted} would be left out of its next start`, remedy), effect: 'unsafe' },
       ];
     } catch (error) {
-      return [{ text: lastingMessageOf(error), prevents: true }];
+      return [{ text: lastingMessageOf(error), effect: 'cannot-run-yet' }];
     }
   }
 

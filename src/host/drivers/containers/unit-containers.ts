@@ -6,7 +6,8 @@
 import { HoldfastError } from '../../../core/errors.js';
 import { problem } from '../../../core/problem.js';
 import type { LocatedDisks } from '../../../core/state/disk-locations.js';
-import type { DriverOutcome, Finding, ResourceDefinition } from '../../../ports/resource-driver.js';
+import type { Finding } from '../../../ports/finding.js';
+import type { DriverOutcome, ResourceDefinition } from '../../../ports/resource-driver.js';
 import type { CommandRunner } from '../../os/process.js';
 import type { Systemd, UnitState } from '../systemd/systemd.js';
 import { startWordsOf } from '../systemd/workload.js';
@@ -73,7 +74,7 @@ export class UnitContainers {
         : [await this.#policyIn(command), `manage the project as compose:NAME directory=${command.projectDirectory}`];
     if (policy === 'no') return [];
     const cause = `the restart policy '${policy}' may start a container of it at boot, even if it runs elsewhere`;
-    return [{ ...problem(cause, remedy), prevents: false }];
+    return [{ ...problem(cause, remedy), effect: 'unsafe' }];
   }
 
   async locate(command: EngineCommand | null, resource: ResourceDefinition): Promise<LocatedDisks> {

@@ -10,8 +10,8 @@ import { HoldfastError } from '../../../core/errors.js';
 import { type Problem, textsOf } from '../../../core/problem.js';
 import type { HostGuest } from '../../../core/protocol/messages.js';
 import type { LocatedDisks } from '../../../core/state/disk-locations.js';
+import type { Finding } from '../../../ports/finding.js';
 import type {
-  Finding,
   Guests,
   MoveWatch,
   OperationResult,

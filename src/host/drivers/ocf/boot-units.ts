@@ -6,7 +6,8 @@
 
 import { existsSync } from 'node:fs';
 import { problem } from '../../../core/problem.js';
-import type { Finding, ResourceDefinition } from '../../../ports/resource-driver.js';
+import type { Finding } from '../../../ports/finding.js';
+import type { ResourceDefinition } from '../../../ports/resource-driver.js';
 import { within } from '../../os/within.js';
 import { findBootStart } from '../systemd/boot-start.js';
 import type { Systemd, UnitState } from '../systemd/systemd.js';
@@ -79,7 +80,7 @@ async function firstAtBoot(systemd: Systemd, units: readonly string[]): Promise<
       state.load === 'loaded' && (await startsAnything(systemd, state)) && (await findBootStart(systemd, state.id));
     if (!start) continue;
     const harm = `systemd would start ${state.id} whenever the node boots, so it may run twice (${start.reason})`;
-    return [{ ...problem(harm, start.remedy), prevents: false, ...(!unit.endsWith('.mount') && { isAdvisory: true }) }];
+    return [{ ...problem(harm, start.remedy), effect: unit.endsWith('.mount') ? 'unsafe' : 'advice' }];
   }
   return [];
 }

@@ -7,10 +7,10 @@ import { mkdir } from 'node:fs/promises';
 import { HoldfastError } from '../../../core/errors.js';
 import { dependsOnOthers, type LocatedDisks } from '../../../core/state/disk-locations.js';
 import { monitorIntervalOf } from '../../../core/state/settings.js';
+import type { Finding } from '../../../ports/finding.js';
 import type {
   AgentDescription,
   DriverOutcome,
-  Finding,
   OperationResult,
   Precheck,
   ResourceAgents,
@@ -157,11 +157,11 @@ export class OcfDriver implements ResourceDriver {
       await findAgent(this.#directories.ocfRoot, checkDefinition(definition));
       // The link of an address that is in use is monitored, and may lose its routes with its carrier.
       const lack = definition.place === 'here' ? null : await lackOfInterface(definition);
-      if (lack !== null) return [{ text: lack, prevents: true }];
+      if (lack !== null) return [{ text: lack, effect: 'cannot-run-yet' }];
       return this.#systemd === undefined ? [] : await findBootUnit(this.#systemd, definition);
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
-      return [{ text: error.message, prevents: true }];
+      return [{ text: error.message, effect: 'cannot-run-yet' }];
     }
   }
 

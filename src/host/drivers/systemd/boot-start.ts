@@ -1,7 +1,7 @@
 /** Checks whether systemd starts a unit at boot. Such a unit would run outside Holdfast's control. */
 
 import { problem } from '../../../core/problem.js';
-import type { Finding } from '../../../ports/resource-driver.js';
+import type { Finding } from '../../../ports/finding.js';
 import type { Systemd } from './systemd.js';
 import { namesIn } from './workload.js';
 
@@ -34,7 +34,7 @@ export async function bootFindings(systemd: Systemd, unit: string, isGuarded: bo
   const start = await findBootStart(systemd, unit);
   if (start === null) return [];
   const cause = `systemd would start it whenever the node boots, even if it runs elsewhere (${start.reason})`;
-  return [{ ...problem(cause, start.remedy), prevents: false, ...(start.fix && { fix: start.fix }) }];
+  return [{ ...problem(cause, start.remedy), effect: 'unsafe', ...(start.fix && { fix: start.fix }) }];
 }
 
 /** A skipped start does not fail a dependant, which would then write to the empty mount point. */
@@ -48,7 +48,7 @@ async function earlyUsersOf(systemd: Systemd, mount: string): Promise<Finding[]>
     )
       continue;
     const cause = `${user} needs it, and would start without it whenever the node boots`;
-    return [{ ...problem(cause, `run 'systemctl disable ${user}', or add that unit first`), prevents: false }];
+    return [{ ...problem(cause, `run 'systemctl disable ${user}', or add that unit first`), effect: 'unsafe' }];
   }
   return [];
 }

@@ -11,10 +11,10 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../../core/errors.js';
 import type { LocatedDisks } from '../../../core/state/disk-locations.js';
+import type { Finding } from '../../../ports/finding.js';
 import type { Workloads } from '../../../ports/resource-driver.js';
 import {
   type DriverOutcome,
-  type Finding,
   type OperationResult,
   type ResourceDefinition,
   type ResourceDriver,
@@ -151,7 +151,7 @@ export class UnitDriver implements ResourceDriver {
 
   async check(definition: ResourceDefinition): Promise<readonly Finding[]> {
     const unit = this.unitOf(definition);
-    const prevented = (text: string) => [{ text, prevents: true }];
+    const prevented = (text: string): Finding[] => [{ text, effect: 'cannot-run-yet' }];
     if (!existsSync(this.#systemdDirectory))
       return prevented('systemd is not running there: keep the resource off that node with a rule');
     const state = await this.systemd.stateOf(unit);

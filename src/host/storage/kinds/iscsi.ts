@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { createConnection } from 'node:net';
 import type { Problem } from '../../../core/problem.js';
-import type { Finding } from '../../../ports/resource-driver.js';
+import type { Finding } from '../../../ports/finding.js';
 import { hasUnsentData } from '../../os/tcp.js';
 import type { NetworkDisk } from '../network-disks.js';
 import { NetworkKind, NetworkVolume } from '../network-volume.js';
@@ -44,6 +44,6 @@ class IscsiVolume extends NetworkVolume {
 
   /** A guest that sends SCSI commands itself may have reserved the LUN, which does not keep it from failing over. */
   protected override findingOn(failure: Problem): Finding {
-    return this.disk.mayRead ? super.findingOn(failure) : { ...failure, prevents: false, isAdvisory: true };
+    return this.disk.mayRead ? super.findingOn(failure) : { ...failure, effect: 'advice' };
   }
 }

@@ -3,7 +3,7 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Problem, problem } from '../../../core/problem.js';
-import type { Finding } from '../../../ports/resource-driver.js';
+import type { Finding } from '../../../ports/finding.js';
 import { identifyDevice } from '../../health/device-identity.js';
 import type { Question } from '../../health/storage-monitor.js';
 import { readAttribute } from '../../os/files.js';
@@ -48,7 +48,7 @@ class Lun extends PathVolume {
   override async check(isWritten: boolean): Promise<readonly Finding[]> {
     if (!isWritten || (await readAttribute(this.#folder, 'ro')) !== '1') return [];
     const remedy = 'make it writable, or keep the VM off this node with a rule';
-    return [{ ...problem(`its disk ${this.label} is a read-only device`, remedy), prevents: true }];
+    return [{ ...problem(`its disk ${this.label} is a read-only device`, remedy), effect: 'cannot-run-yet' }];
   }
 
   override async remarks(): Promise<readonly Problem[]> {

@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Problem, problem } from '../../../core/problem.js';
-import type { Finding } from '../../../ports/resource-driver.js';
+import type { Finding } from '../../../ports/finding.js';
 import { backendsOf, describeDevice, identifyDevice, logicalVolumeId } from '../../health/device-identity.js';
 import type { Answer, Question } from '../../health/storage-monitor.js';
 import { packageFile } from '../../package-files.js';
@@ -169,7 +169,7 @@ class LvmVolume extends PathVolume {
 
   override async check(isWritten: boolean): Promise<readonly Finding[]> {
     const found = await this.#obstacle(isWritten);
-    return found === null ? [] : [{ ...found, prevents: true }];
+    return found === null ? [] : [{ ...found, effect: 'cannot-run-yet' }];
   }
 
   async #obstacle(isWritten: boolean): Promise<Problem | null> {

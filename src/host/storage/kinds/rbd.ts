@@ -1,7 +1,7 @@
 /** Ceph RBD images that QEMU opens itself. */
 
 import { problem } from '../../../core/problem.js';
-import type { Finding } from '../../../ports/resource-driver.js';
+import type { Finding } from '../../../ports/finding.js';
 import type { NetworkDisk } from '../network-disks.js';
 import { NetworkKind, NetworkVolume } from '../network-volume.js';
 import { probeProgram } from '../path-volume.js';
@@ -54,6 +54,6 @@ class RbdVolume extends NetworkVolume {
     if (findings.length > 0 || !isWritten || !(await this.#isBlocklistDenied())) return findings;
     const cause = `the Ceph user ${this.disk.options.user ?? 'admin'} cannot blocklist a failed node, so after a failover it could not write to ${this.label}`;
     const remedy = "give that user the capability mon 'profile rbd' with 'ceph auth caps'";
-    return [{ ...problem(cause, remedy), prevents: false, isAdvisory: true }];
+    return [{ ...problem(cause, remedy), effect: 'advice' }];
   }
 }

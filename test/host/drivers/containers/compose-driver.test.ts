@@ -171,9 +171,9 @@ t.test('a wrong definition or project is refused with a remedy', async (t) => {
   await t.rejects(driver.validate({ ...shop, sid: 'compose:Shop' }), { message: /lower-case/ });
   t.same(await driver.check(shop), []);
   fake.project = { name: 'store', services };
-  t.match(await driver.check(shop), [{ prevents: true, text: /add it as compose:store/ }]);
+  t.match(await driver.check(shop), [{ effect: 'cannot-run-yet', text: /add it as compose:store/ }]);
   fake.project = null;
-  t.match(await driver.check(shop), [{ prevents: true, text: /status 1: no configuration file provided/ }]);
+  t.match(await driver.check(shop), [{ effect: 'cannot-run-yet', text: /status 1: no configuration file provided/ }]);
   t.match(await driver.run('start', shop), { outcome: 'unable' });
 });
 

@@ -15,8 +15,7 @@ t.test('the other nodes compare the CPU with which a VM runs, until it is restar
   await cluster.sync();
   const obstacle = {
     text: /cannot migrate here live.*unknown CPU feature: new/,
-    prevents: false,
-    concerns: 'migration',
+    effect: 'cannot-migrate-here',
   };
   t.match(await b.check(), [obstacle]);
   a.libvirt.define(vmXml('', "<cpu mode='custom'><model>Nehalem</model></cpu>"));
@@ -70,14 +69,14 @@ t.test('devices that only the running VM has are checked on the other nodes, and
   a.domain.live = vmXml(`${disk}${nic}${drive('/no/c.iso')}<hostdev type='pci'/>`);
   await cluster.sync();
   t.match(await a.check(), [
-    { text: /it uses a host device/, preventsMigration: true },
-    { text: /disk \/no\/b.img is attached to the running VM only/, prevents: false, concerns: undefined },
+    { text: /it uses a host device/, effect: 'cannot-migrate-away' },
+    { text: /disk \/no\/b.img is attached to the running VM only/, effect: 'advice' },
   ]);
   t.match(await b.check(), [
-    { text: /its disk \/no\/b.img is missing/, prevents: false, concerns: 'migration' },
-    { text: /bridge absent is missing/, prevents: false, concerns: 'migration' },
-    { text: /b.img is attached to the running VM only/, concerns: 'start' },
-    { text: /medium \/no\/c.iso/, concerns: 'start' },
+    { text: /its disk \/no\/b.img is missing/, effect: 'cannot-migrate-here' },
+    { text: /bridge absent is missing/, effect: 'cannot-migrate-here' },
+    { text: /b.img is attached to the running VM only/, effect: 'starts-incomplete' },
+    { text: /medium \/no\/c.iso/, effect: 'starts-incomplete' },
   ]);
   a.domain.live = vmXml();
   await cluster.sync();
@@ -89,7 +88,7 @@ t.test('a medium that only the running VM has is named, even where its file is p
   const medium = drive(process.execPath);
   a.domain.live = vmXml(medium);
   await cluster.sync();
-  t.match(await b.check(), [{ text: /is inserted in the running VM only/, prevents: false, concerns: 'start' }]);
+  t.match(await b.check(), [{ text: /is inserted in the running VM only/, effect: 'starts-incomplete' }]);
   a.libvirt.define(vmXml(medium));
   await cluster.sync();
   t.same(await b.check(), []);
@@ -104,7 +103,7 @@ t.test('a leftover medium does not keep a running VM from migrating', async (t) 
 
 t.test('virtiofs prevents a migration only with an old libvirt', async (t) => {
   const { a } = await runningVm(t, vmXml("<filesystem><driver type='virtiofs'/></filesystem>"));
-  t.match(await a.check(), [{ text: /virtiofs/, preventsMigration: true }]);
+  t.match(await a.check(), [{ text: /virtiofs/, effect: 'cannot-migrate-away' }]);
   a.libvirt.version = 11_003_000;
   t.same(await a.check(), []);
 });
@@ -121,7 +120,7 @@ t.test('each libvirt validates the definition, and keeps no copy of it', async (
   b.refusals.set('domxml-to-native', 'not for this kind of NIC');
   t.same([await recheck(), b.libvirt.domains.size], [[], 0], 'only a refused definition is proof');
   b.libvirt.definitionRefusal = 'spice is not supported';
-  t.match(await recheck(), [{ text: /rejects its definition \(spice is not supported\)/, prevents: true }]);
+  t.match(await recheck(), [{ text: /rejects its definition \(spice is not supported\)/, effect: 'cannot-run' }]);
   b.libvirt.definitionRefusal = null;
   t.same(await recheck(), []);
 });
@@ -135,7 +134,9 @@ t.test('a node must have the addresses on which a VM listens', async (t) => {
   const { b } = await runningVm(t);
   const check = (device: string) => b.driver.check({ ...b.resource(), definition: vmXml(device) });
   for (const device of [...listening('192.0.2.1'), ...listening('2001:db8::1')])
-    t.match(await check(device), [{ text: /it listens on .*, which is no address of this node/, prevents: true }]);
+    t.match(await check(device), [
+      { text: /it listens on .*, which is no address of this node/, effect: 'cannot-run-yet' },
+    ]);
   for (const device of ['0.0.0.0', '::', '127.0.0.2', 'localhost'].flatMap(listening)) t.same(await check(device), []);
   t.same(await check("<serial type='tcp'><source mode='connect' host='192.0.2.1'/></serial>"), []);
   b.write('/proc/sys/net/ipv4/ip_nonlocal_bind', '1\n');
@@ -151,7 +152,7 @@ t.test('a refused start is remembered until something changes, and never keeps t
     await cluster.startOn(a);
     await cluster.sync();
     const found = await b.check();
-    t.match(found, [{ text: /its last start here has failed \(Hook script/, prevents: false, concerns: 'refusal' }]);
+    t.match(found, [{ text: /its last start here has failed \(Hook script/, effect: 'last-resort' }]);
     return found[0];
   };
   const changes = [

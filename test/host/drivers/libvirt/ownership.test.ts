@@ -339,7 +339,7 @@ t.test('a namesake is removed only if it is the old copy of this VM', async (t) 
   node.libvirt.define(xmlOf());
   await node.syncAfterGrace();
   t.equal(node.local, xmlOf());
-  t.match(await node.driver.check(node.resource), [{ text: /virsh undefine web/, prevents: true }]);
+  t.match(await node.driver.check(node.resource), [{ text: /virsh undefine web/, effect: 'cannot-run-yet' }]);
   node.log({ role: 'owner' });
   t.match(await node.driver.run('start', node.resource), { outcome: 'unable' });
 });

@@ -392,14 +392,14 @@ t.test('a seed never replaces the file of another VM, and holds up no start', as
     nodes[0].write(file, image(formats.iso, 'own'));
     nodes[1].write(file, image(formats.iso, 'other'));
   });
-  t.match(await b.check(), [{ text: /differs from its cloud-init seed/, prevents: false }]);
+  t.match(await b.check(), [{ text: /differs from its cloud-init seed/, effect: 'unsafe' }]);
   await moves.relocation(cluster, b);
   await cluster.sync();
   t.same([seedOn(a), seedOn(b)], ['own', 'other']);
   rmSync(join(a.root, 'srv'), { recursive: true });
   await cluster.sync();
   t.match(await a.check(), [
-    { text: /seed cannot be restored on this node.*srv does not exist: create or mount it/, prevents: false },
+    { text: /seed cannot be restored on this node.*srv does not exist: create or mount it/, effect: 'unsafe' },
   ]);
   t.match(await moves.relocation(cluster, a), { outcome: 'running' });
   t.match(await textsOn(a), [/seed cannot be restored on this node/]);
@@ -422,7 +422,9 @@ t.test('what is no seed, or too large, stays on its node and is named', async (t
     owner.write(file, image(['Debian 13', 32_808], '')),
   );
   t.equal(seedOn(b), null);
-  t.match(await b.check(), [{ text: /medium \/srv\/seed.img in its drive sda is missing/, concerns: 'start' }]);
+  t.match(await b.check(), [
+    { text: /medium \/srv\/seed.img in its drive sda is missing/, effect: 'starts-incomplete' },
+  ]);
   a.write(file, image(formats.iso, randomBytes(100_000)));
   await cluster.sync();
   t.same([seedOn(b), cluster.state], [null, {}]);

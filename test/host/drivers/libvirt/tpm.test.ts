@@ -348,7 +348,7 @@ t.test('a state that is too large is reported once, and keeps the VM from being 
     await a.sync();
   }
   t.same([a.warnings.length, cluster.index - index], [1, 1]);
-  t.match(a.driver.vms.definitions.tpm.findings(sid), [{ text: /too large/, prevents: false }]);
+  t.match(a.driver.vms.definitions.tpm.findings(sid), [{ text: /too large/, effect: 'unsafe' }]);
   t.match(warningsOf('relocate'), /TPM state is not stored/);
   t.notMatch(warningsOf('migrate'), /TPM/);
   const unstored = async () => (await a.driver.vms.definitions.sync(a.resource)).unstored ?? null;

@@ -10,6 +10,7 @@ import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
 import { VmDriver } from '../../../../src/host/drivers/libvirt/vm-driver.js';
 import type { VmDriverOptions } from '../../../../src/host/drivers/libvirt/vm-host.js';
 import { type CommandRunner, runProcess } from '../../../../src/host/os/process.js';
+import { isAboutLeaving } from '../../../../src/ports/finding.js';
 import type { ResourceDefinition } from '../../../../src/ports/resource-driver.js';
 import { domainEvents, domainStates, FakeLibvirt, takeSnapshot } from '../../../fixtures/drivers/fake-libvirt.js';
 import { PrivateBus } from '../../../fixtures/drivers/private-bus.js';
@@ -284,20 +285,20 @@ t.test('a check finds what a VM lacks on this node, and what would start it at b
   const large = definition.replace('>2<', '>9000000<').replace('</domain>', `${devices}</domain>`);
   const findings = await driver.check({ ...vm, definition: large });
   t.match(findings, [
-    { text: `its disk ${disk}/b.img is missing: mount or create it`, prevents: true },
-    { text: /^the network bridge no-such-bridge is missing/, prevents: true },
-    { text: /^it needs 9216000000 MiB of memory/, prevents: true },
+    { text: `its disk ${disk}/b.img is missing: mount or create it`, effect: 'cannot-run-yet' },
+    { text: /^the network bridge no-such-bridge is missing/, effect: 'cannot-run-yet' },
+    { text: /^it needs 9216000000 MiB of memory/, effect: 'cannot-run-yet' },
   ]);
   // Whether libvirt would migrate it depends on the file system of the test directory.
-  t.match(findings.at(-1), { text: /c\.iso in its drive .*is missing/, prevents: false, concerns: 'start' });
-  t.equal(findings.filter(({ preventsMigration }) => !preventsMigration).length, 4);
+  t.match(findings.at(-1), { text: /c\.iso in its drive .*is missing/, effect: 'starts-incomplete' });
+  t.equal(findings.filter(({ effect }) => effect !== 'cannot-migrate-away').length, 4);
 
   const domain = libvirt.define(definition);
   domain.state = domainStates.running;
   t.same(await driver.check(vm), []);
   domain.autostart = true;
   const [atBoot, ...others] = await driver.check(vm);
-  t.match(atBoot, { text: /whenever the node boots.*: run 'virsh autostart --disable 100'$/, prevents: false });
+  t.match(atBoot, { text: /whenever the node boots.*: run 'virsh autostart --disable 100'$/, effect: 'unsafe' });
   t.same(others, []);
   await atBoot?.fix?.();
   t.notOk(domain.autostart);
@@ -502,7 +503,7 @@ t.test('saved memory is used only if the VM has certainly not run elsewhere sinc
   domain.state = domainStates.saved;
   t.match(
     await driver.check({ ...vm, place: 'being-added' }),
-    [{ text: /saved memory state on this node/, prevents: false }],
+    [{ text: /saved memory state on this node/, effect: 'unsafe' }],
     'while it is added',
   );
   t.same(await driver.check({ ...vm, place: 'nowhere' }), []);
@@ -629,10 +630,9 @@ t.test('adding a VM reports what it would lose', async (t) => {
   takeSnapshot(libvirt.define(definition), 'one');
   const equipped = { ...vm, definition: definition.replace('</domain>', `${devices}</domain>`) };
   t.match(await driver.remarks(equipped), [/a move waits until a block job/]);
-  const refusalOf = async (resource: ResourceDefinition) =>
-    (await driver.check(resource)).find(({ preventsMigration }) => preventsMigration);
-  t.match(await refusalOf(vm), { text: /snapshots/, isAdvisory: true });
-  t.match(await refusalOf(equipped), { text: /host device/, isAdvisory: true });
+  const refusalOf = async (resource: ResourceDefinition) => (await driver.check(resource)).find(isAboutLeaving);
+  t.match(await refusalOf(vm), { text: /snapshots/, effect: 'cannot-migrate-away' });
+  t.match(await refusalOf(equipped), { text: /host device/, effect: 'cannot-migrate-away' });
 });
 
 const diskWith = (driver: string) =>
@@ -649,7 +649,7 @@ t.test('a VM without an error policy is started so that it pauses, and its defin
   const domain = libvirt.define(machine.definition);
   const advice = async () => (await driver.check(machine)).filter(({ text }) => /error policy/.test(text));
   libvirt.run(domain, domain.definition);
-  t.match(await advice(), [{ text: /its disk vda would pass .*'holdfast restart vm:100'/, isAdvisory: true }]);
+  t.match(await advice(), [{ text: /its disk vda would pass .*'holdfast restart vm:100'/, effect: 'advice' }]);
   await driver.run('stop', machine);
   t.match(await driver.run('start', machine), { outcome: 'running', definition: undefined });
   t.same([domain.live, domain.definition], [withDisk(waiting), machine.definition]);
@@ -733,12 +733,12 @@ t.test('obstacles to migration are known before maintenance', async (t) => {
   const { bus, libvirt, driver } = await start(t);
   const domain = libvirt.define(definition);
   const refusals = async () =>
-    (await driver.check({ sid: 'vm:100', agent: '', parameters: {}, definition })).filter(
-      (each) => each.preventsMigration,
-    );
+    (await driver.check({ sid: 'vm:100', agent: '', parameters: {}, definition })).filter(isAboutLeaving);
   t.same(await refusals(), []);
   takeSnapshot(domain, 'one');
-  t.match(await refusals(), [{ text: /^it cannot be live-migrated, because it has snapshots: /, prevents: false }]);
+  t.match(await refusals(), [
+    { text: /^it cannot be live-migrated, because it has snapshots: /, effect: 'cannot-migrate-away' },
+  ]);
   putIntoPath(t)(
     'virsh',
     'case "$2" in *node3*) echo "error: Host key verification failed." >&2; exit 1;; esac; echo "<capabilities></capabilities>"',

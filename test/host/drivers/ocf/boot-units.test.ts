@@ -30,7 +30,7 @@ t.test('an enabled unit of the same daemon is named, as advice', async (t) => {
   t.same(await found('apache'), [], 'it is disabled');
   fake.add('apache2.service', { properties: enabled });
   t.match(await found('apache'), [
-    { text: /start apache2.service .* run 'systemctl disable apache2.service'$/, prevents: false, isAdvisory: true },
+    { text: /start apache2.service .* run 'systemctl disable apache2.service'$/, effect: 'advice' },
   ]);
   fake.add('docker.service', { properties: enabled });
   t.same(await found('docker'), [], 'that agent needs its namesake');
@@ -49,5 +49,5 @@ t.test('a line in fstab is found, but not the mount of the resource itself', asy
   fake.add(unit, { properties: { ...needed, UnitFileState: ['s', ''] } });
   t.same(await found('Filesystem', { directory }), []);
   fake.add(unit, { properties: { ...needed, UnitFileState: ['s', 'generated'] } });
-  t.match(await found('Filesystem', { directory }), [{ text: /noauto/, isAdvisory: undefined }]);
+  t.match(await found('Filesystem', { directory }), [{ text: /noauto/, effect: 'unsafe' }]);
 });

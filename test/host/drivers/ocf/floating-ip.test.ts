@@ -58,6 +58,6 @@ t.test('a node without an interface for the address says so before its start, un
   const ocfRoot = t.testdir({ 'resource.d': { heartbeat: {} } });
   writeFileSync(join(ocfRoot, 'resource.d/heartbeat/IPaddr2'), '#!/bin/sh\n', { mode: 0o755 });
   const [driver, address] = [new OcfDriver({ ocfRoot }), ip('192.0.2.7', { nic: 'unplugged0' })];
-  t.match(await driver.check(address), [{ text: /nic does not exist/, prevents: true }]);
+  t.match(await driver.check(address), [{ text: /nic does not exist/, effect: 'cannot-run-yet' }]);
   t.same(await driver.check({ ...address, place: 'here' }), []);
 });

@@ -376,16 +376,20 @@ t.test('a check finds units that are missing or masked, and fixes those that sta
   fake.add('b.service', { load: 'masked' });
   fake.add('c.service', { properties: { UnitFileState: ['s', 'enabled'] } });
   t.same(await units.check(resource('unit:a.service')), []);
-  t.match(await units.check(resource('unit:b.service')), [{ text: /masked: run 'systemctl unmask/, prevents: true }]);
-  t.match(await units.check(resource('unit:none.service')), [{ text: /^there is no none.service/, prevents: true }]);
+  t.match(await units.check(resource('unit:b.service')), [
+    { text: /masked: run 'systemctl unmask/, effect: 'cannot-run-yet' },
+  ]);
+  t.match(await units.check(resource('unit:none.service')), [
+    { text: /^there is no none.service/, effect: 'cannot-run-yet' },
+  ]);
   const [atBoot] = await units.check(resource('unit:c.service'));
-  t.match(atBoot, { text: /\(it is enabled\): run 'systemctl disable c.service'$/, prevents: false });
+  t.match(atBoot, { text: /\(it is enabled\): run 'systemctl disable c.service'$/, effect: 'unsafe' });
   await atBoot?.fix?.();
   t.same(await units.check(resource('unit:c.service')), []);
   fake.add('a.service', { active: 'active', sub: 'running' });
   t.match(await units.check({ ...resource('unit:a.service'), place: 'elsewhere' }), [{ text: /so it runs twice/ }]);
   fake.add(webUnit);
-  t.match(await containers.check(web), [{ text: /^there is no container web/, prevents: true }]);
+  t.match(await containers.check(web), [{ text: /^there is no container web/, effect: 'cannot-run-yet' }]);
 });
 
 const web = resource('ct:web');

@@ -4,7 +4,7 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { problem } from '../../../../core/problem.js';
 import { list } from '../../../../core/text.js';
-import type { Finding } from '../../../../ports/resource-driver.js';
+import type { Finding } from '../../../../ports/finding.js';
 import type { Vm } from '../definitions/definition.js';
 import { digestOf } from '../definitions/ledger.js';
 
@@ -70,13 +70,13 @@ export class Answers {
     const fix = async () => this.forget(sid);
     if (start !== undefined && start.basis === (await this.#basisOf(cluster.xml))) {
       const found = problem(`its last start here has failed (${start.reason})`, remedy('that node'));
-      return [{ ...found, prevents: false, isAdvisory: true, concerns: 'refusal', fix }];
+      return [{ ...found, effect: 'last-resort', fix }];
     }
     if (place !== 'here' || migration === undefined || this.#nowMs() - migration.atMs >= migrationKeptMs) return [];
     if (migration.basis !== (await this.#basisOf(cluster.xml + cluster.state.running))) return [];
     const { nodes, reason } = migration;
     const found = problem(`its live migration to ${list(nodes)} has failed (${reason})`, remedy('its node'));
-    return [{ ...found, prevents: false, isAdvisory: true, preventsMigration: true, targets: nodes, fix }];
+    return [{ ...found, effect: 'cannot-migrate-away', targets: nodes, fix }];
   }
 
   async #basisOf(text: string): Promise<string> {

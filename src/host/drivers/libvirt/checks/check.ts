@@ -3,7 +3,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { problem } from '../../../../core/problem.js';
-import type { Finding, ResourceDefinition } from '../../../../ports/resource-driver.js';
+import { type Finding, preventsStart } from '../../../../ports/finding.js';
+import type { ResourceDefinition } from '../../../../ports/resource-driver.js';
 import { parseVm, type Vm } from '../definitions/definition.js';
 import { runningWithoutPolicy } from '../disks/error-policy.js';
 import { isMissing } from '../errors.js';
@@ -21,7 +22,7 @@ export async function checkVm(host: VmHost, resource: ResourceDefinition): Promi
   } catch (error) {
     const text = isMissing(error) ? 'libvirt-dbus is missing: install the package' : withoutDaemon(host);
     if (text === null) throw error;
-    return [{ text, prevents: true }];
+    return [{ text, effect: 'cannot-run-yet' }];
   }
   const state = path === null ? 'off' : (await host.libvirt.statusOf(path)).state;
   const missing = [
@@ -29,7 +30,7 @@ export async function checkVm(host: VmHost, resource: ResourceDefinition): Promi
     ...(await host.definitions.findings(sid, domain, path)),
   ];
   // The findings so far name their remedies, and libvirt would only repeat them.
-  if (path === null && !missing.some(({ prevents }) => prevents)) missing.push(...(await rejection(host, vm)));
+  if (path === null && !missing.some(preventsStart)) missing.push(...(await rejection(host, vm)));
   missing.push(
     ...(await migrationFindings(host, vm, path, state === 'off')),
     ...(await host.answers.findings(vm)),
@@ -37,19 +38,19 @@ export async function checkVm(host: VmHost, resource: ResourceDefinition): Promi
   );
   if (path === null) return missing;
   const unprotected = state === 'off' ? null : runningWithoutPolicy(sid, await host.libvirt.liveXmlOf(path));
-  if (unprotected !== null) missing.push({ ...unprotected, prevents: false, isAdvisory: true });
+  if (unprotected !== null) missing.push({ ...unprotected, effect: 'advice' });
   if (place === 'being-added' && state === 'off' && (await host.libvirt.hasSavedState(path))) {
     const remedy = `run 'virsh start ${domain.name}' if it has not run elsewhere since, and otherwise 'virsh managedsave-remove ${domain.name}'`;
     missing.push({
       text: `it has a saved memory state on this node, which Holdfast would discard: ${remedy}`,
-      prevents: false,
+      effect: 'unsafe',
     });
   }
   if (!(await host.libvirt.startsAtBoot(path))) return missing;
   const why = 'libvirt would start it whenever the node boots, even if it runs elsewhere';
   const atBoot = problem(why, `run 'virsh autostart --disable ${domain.name}'`);
   const known = path;
-  return [...missing, { ...atBoot, prevents: false, fix: () => host.libvirt.keepOffAtBoot(known) }];
+  return [...missing, { ...atBoot, effect: 'unsafe', fix: () => host.libvirt.keepOffAtBoot(known) }];
 }
 
 /**
@@ -63,9 +64,7 @@ async function rejection({ answers, virsh, definitions }: VmHost, vm: Vm): Promi
   );
   const remedy = "install what it lacks, or change the VM with 'virsh edit'";
   if (reason === null) return [];
-  return [
-    { ...problem(`libvirt on this node rejects its definition (${reason})`, remedy), prevents: true, isFinal: true },
-  ];
+  return [{ ...problem(`libvirt on this node rejects its definition (${reason})`, remedy), effect: 'cannot-run' }];
 }
 
 /** Returns why libvirt cannot answer here, or null if it may answer later. */

@@ -1,7 +1,7 @@
 /** Names the media without which a VM would start, because a node lacks their files. */
 
 import { type Problem, problem } from '../../../../core/problem.js';
-import type { Finding } from '../../../../ports/resource-driver.js';
+import type { Finding } from '../../../../ports/finding.js';
 import type { Vm } from '../definitions/definition.js';
 import { type Domain, type Image, readDomain } from '../domain.js';
 import { decodeState } from '../state/encoding.js';
@@ -34,14 +34,18 @@ export async function missingMedia({ requirements }: VmHost, vm: Vm): Promise<Fi
   const missing: readonly string[] = await requirements.missingFiles(media.map(({ file }) => file)).catch(() => []);
   const defined = vm.domain.images.map(({ file }) => file);
   return media.flatMap((image): Finding[] => {
-    const advice = { prevents: false, isAdvisory: true, concerns: 'start' } as const;
     if (missing.includes(image.file)) {
       const cause = `${wordsFor(image)} is missing, so it runs here without it`;
-      return [{ ...problem(cause, remedyFor(domain, image)), ...advice }];
+      return [{ ...problem(cause, remedyFor(domain, image)), effect: 'starts-incomplete' }];
     }
     if (image.drive === null || defined.includes(image.file)) return [];
     const cause = `${wordsFor(image)} is inserted in the running VM only, so its next start drops it`;
-    return [{ ...problem(cause, "insert it with 'virsh change-media --config' too, or eject it"), ...advice }];
+    return [
+      {
+        ...problem(cause, "insert it with 'virsh change-media --config' too, or eject it"),
+        effect: 'starts-incomplete',
+      },
+    ];
   });
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { type Problem, problem } from '../../../../core/problem.js';
-import type { Finding } from '../../../../ports/resource-driver.js';
+import { type Finding, preventsStart } from '../../../../ports/finding.js';
 import type { CommandRunner } from '../../../os/process.js';
 import { runProgram } from '../../../os/programs.js';
 import { joinDefinition, unindented, type Vm } from '../definitions/definition.js';
@@ -13,7 +13,6 @@ import { decodeState } from '../state/encoding.js';
 import { extraDevices, type Running, runningIn, withDevices } from '../state/running.js';
 import type { VmHost } from '../vm-host.js';
 
-const advice = { prevents: false, isAdvisory: true } as const;
 const relocate = "use 'holdfast relocate', which restarts it";
 /** The first libvirt that migrates virtiofs, as it numbers its versions. */
 const virtiofsSince = 10_005_000;
@@ -32,12 +31,12 @@ export async function migrationFindings(host: VmHost, vm: Vm, path: string | nul
   if (devices === '') return found;
   const definition = joinDefinition({ xml: withDevices(vm.cluster.xml, devices), state: {} });
   const { unsafe } = await host.disks.check(readDomain(definition), { ...vm.resource, definition });
-  const lost = lostDisks(vm, devices).map((each) => ({ ...each, ...advice }));
+  const lost = lostDisks(vm, devices).map((each): Finding => ({ ...each, effect: 'advice' }));
   return [...found, ...(unsafe === null ? [] : [refusal(unsafe)]), ...lost];
 }
 
 export function refusal(found: Problem): Finding {
-  return { ...found, ...advice, preventsMigration: true };
+  return { ...found, effect: 'cannot-migrate-away' };
 }
 
 async function refusals(host: VmHost, vm: Vm, domain: Domain, path: string | null): Promise<Finding[]> {
@@ -88,16 +87,16 @@ async function asTarget(host: VmHost, vm: Vm): Promise<Finding[]> {
   const causes = [...(await missingDevices(host, vm, running)), ...(await lackingHardware(host, vm, running))];
   return [
     ...causes.map(
-      (text): Finding => ({ text: `it cannot migrate here live, because ${text}`, ...advice, concerns: 'migration' }),
+      (text): Finding => ({ text: `it cannot migrate here live, because ${text}`, effect: 'cannot-migrate-here' }),
     ),
-    ...lostDisks(vm, running.devices).map((each): Finding => ({ ...each, ...advice, concerns: 'start' })),
+    ...lostDisks(vm, running.devices).map((each): Finding => ({ ...each, effect: 'starts-incomplete' })),
   ];
 }
 
 async function missingDevices({ preflight }: VmHost, { cluster, domain }: Vm, { devices }: Running): Promise<string[]> {
   if (devices === '') return [];
   const textsOf = async (each: Domain): Promise<string[]> =>
-    (await preflight.findings(each)).flatMap(({ text, prevents }) => (prevents ? text : []));
+    (await preflight.findings(each)).filter(preventsStart).map(({ text }) => text);
   const known = await textsOf(domain);
   return (await textsOf(readDomain(withDevices(cluster.xml, devices)))).filter((text) => !known.includes(text));
 }

@@ -1,7 +1,8 @@
 /** Checks whether this node can run a VM, and what the VM would lose in a migration or failover. Changes nothing. */
 
 import { type Problem, problem } from '../../../../core/problem.js';
-import type { Finding, ResourceDefinition } from '../../../../ports/resource-driver.js';
+import { type Finding, preventsStart } from '../../../../ports/finding.js';
+import type { ResourceDefinition } from '../../../../ports/resource-driver.js';
 import type { VmDisks } from '../disks/vm-disks.js';
 import { type Domain, readDomain } from '../domain.js';
 import { unmonitoredDevices } from '../health.js';
@@ -37,8 +38,12 @@ export class Preflight {
       ...objects,
       ...(unknown === null ? [] : [unknown]),
     ];
-    const advice = unsafe && ({ ...unsafe, prevents: false, isAdvisory: true, preventsMigration: true } as const);
-    return [...missing.map((text) => ({ text, prevents: true })), ...findings, ...(advice ? [advice] : [])];
+    const advice = unsafe && ({ ...unsafe, effect: 'cannot-migrate-away' } as const);
+    return [
+      ...missing.map((text): Finding => ({ text, effect: 'cannot-run-yet' })),
+      ...findings,
+      ...(advice ? [advice] : []),
+    ];
   }
 
   /**
@@ -77,7 +82,7 @@ export class Preflight {
 
   /** Returns a likely reason why libvirt refused to start a VM, or null if none is found. */
   async hindranceOf(domain: Domain): Promise<string | null> {
-    const missing = (await this.findings(domain)).find(({ prevents }) => prevents);
+    const missing = (await this.findings(domain)).find(preventsStart);
     if (missing !== undefined) return missing.text;
     const disk = await this.#disks.lockedDisk(domain);
     return disk && `another VM, possibly a copy on another node, has its disk open: ${disk}`;

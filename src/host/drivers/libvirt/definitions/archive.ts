@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { access, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Finding } from '../../../../ports/resource-driver.js';
+import type { Finding } from '../../../../ports/finding.js';
 import { makeDirectory, writeDurably } from '../../../os/files.js';
 import { nameOf } from '../../outcomes.js';
 import type { Ledger, SavedItem } from './ledger.js';
@@ -74,7 +74,7 @@ export class Archive {
         () => true,
         () => false,
       );
-      if (isThere) found.push({ text: sentences[kind](path), prevents: false });
+      if (isThere) found.push({ text: sentences[kind](path), effect: 'unsafe' });
     }
     return found;
   }

@@ -20,13 +20,13 @@
 
 import { HoldfastError } from '../../../../core/errors.js';
 import type { UnstoredPart } from '../../../../core/state/unstored.js';
+import type { Finding } from '../../../../ports/finding.js';
 import type {
   Custody,
   DefinitionChange,
   DefinitionKeeper,
   DefinitionStore,
   DefinitionSync,
-  Finding,
   ResourceDefinition,
 } from '../../../../ports/resource-driver.js';
 import { nameOf } from '../../outcomes.js';
@@ -373,15 +373,16 @@ export class Ownership implements DefinitionKeeper {
       return [
         {
           text: `it was renamed to ${name}, and ${nameOf(sid)} is now a different VM: ${remedy}`,
-          prevents: false,
+          effect: 'unsafe',
         },
         ...found,
       ];
     }
-    if ((await this.#libvirt.findByName(name)) !== null) return [{ text: namesakeOf(name), prevents: true }, ...found];
+    if ((await this.#libvirt.findByName(name)) !== null)
+      return [{ text: namesakeOf(name), effect: 'cannot-run-yet' }, ...found];
     if (!this.#undefined.has(sid)) return found;
     const text = `it was undefined here, and its next start defines it again: use 'holdfast migrate' to move it, or 'holdfast remove ${sid}' to delete it`;
-    return [{ text, prevents: false }, ...found];
+    return [{ text, effect: 'unsafe' }, ...found];
   }
 
   #inTurn<Result>(given: Vm, work: (vm: Vm) => Promise<Result>): Promise<Result> {

@@ -8,7 +8,8 @@ import {
   unlocatedRefusal,
 } from '../../../../core/state/data-evidence.js';
 import { type LocatedDisks, volumePolicyOf } from '../../../../core/state/disk-locations.js';
-import type { Finding, ResourceDefinition } from '../../../../ports/resource-driver.js';
+import type { Finding } from '../../../../ports/finding.js';
+import type { ResourceDefinition } from '../../../../ports/resource-driver.js';
 import type { Storage } from '../../../storage/storage.js';
 import type { Volume } from '../../../storage/volume.js';
 import type { Requirements } from '../checks/requirements.js';

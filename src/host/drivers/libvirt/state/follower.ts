@@ -1,6 +1,6 @@
 /** The interface of a row in table.ts. */
 
-import type { Finding } from '../../../../ports/resource-driver.js';
+import type { Finding } from '../../../../ports/finding.js';
 import type { Vm } from '../definitions/definition.js';
 import type { Copy } from './kind.js';
 

@@ -1,6 +1,6 @@
 /** What a kind of state has to say about itself, so that stored-part.ts can make it follow its VM. */
 
-import type { Finding } from '../../../../ports/resource-driver.js';
+import type { Finding } from '../../../../ports/finding.js';
 import type { Archive } from '../definitions/archive.js';
 import type { Vm } from '../definitions/definition.js';
 import type { Libvirt } from '../libvirt.js';

@@ -64,7 +64,7 @@ export const seed: Kind = {
     if (origin === 'outdated' || (await files.read(file, 1)) === null) await files.write(file, image);
     else if (!(await files.isShared(file))) {
       const cause = `${file} differs from its cloud-init seed, and it would boot here with that file`;
-      return { ...problem(cause, "delete or rename the file, and this node gets the cluster's"), prevents: false };
+      return { ...problem(cause, "delete or rename the file, and this node gets the cluster's"), effect: 'unsafe' };
     }
     return null;
   },

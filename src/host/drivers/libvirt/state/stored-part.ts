@@ -11,7 +11,7 @@
  */
 
 import { stat } from 'node:fs/promises';
-import type { Finding } from '../../../../ports/resource-driver.js';
+import type { Finding } from '../../../../ports/finding.js';
 import { custodyOf, type StateKind, stateNames, type Vm } from '../definitions/definition.js';
 import { digestOf, type Ledger, type Lineage } from '../definitions/ledger.js';
 import { statusFileOf } from '../qemu-process.js';
@@ -175,7 +175,7 @@ export class StoredPart implements Follower {
     if (home === 'libvirt') await this.#options.ledger.setLineage(vm.resource.sid, this.#name, undefined);
     const finding = await this.#kind.place(subject, local, origin).catch(({ message }: Error): Finding => {
       const text = `its ${stateNames[this.#name]} cannot be restored on this node (${message})`;
-      return { text, prevents: false };
+      return { text, effect: 'unsafe' };
     });
     if (finding !== null) return home === 'file-of-run' ? Promise.reject(new Error(finding.text)) : { finding };
     const placed = await this.#kind.read(subject);
@@ -190,7 +190,7 @@ export class StoredPart implements Follower {
     const change = await fitting(local, (vm.cluster.state[this.#name]?.length ?? 0) + Math.max(0, roomLeft()));
     if (change === undefined) {
       const text = `the cluster has no room for its ${stateNames[this.#name]}, so ${this.#kind.ifTooLarge}`;
-      return { change, lacksRoom: true, finding: { text, prevents: false, isAdvisory: true } as const };
+      return { change, lacksRoom: true, finding: { text, effect: 'advice' } as const };
     }
     const agreed = (await this.#lineageOf(vm))?.agreed ?? digestOrNone(stored);
     await this.#note(vm, agreed, [digestOrNone(stored), digestOrNone(local)]);

@@ -13,7 +13,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { deflateSync, inflateSync } from 'node:zlib';
 import type { TpmState } from '../../../../core/state/tpm.js';
-import type { Finding, ResourceDefinition, TpmKeeper, TpmStore } from '../../../../ports/resource-driver.js';
+import type { Finding } from '../../../../ports/finding.js';
+import type { ResourceDefinition, TpmKeeper, TpmStore } from '../../../../ports/resource-driver.js';
 import { isAssigned } from '../../../../ports/resource-driver.js';
 import { pollEvery } from '../../../os/polling.js';
 import type { Archive } from '../definitions/archive.js';
@@ -222,7 +223,7 @@ export class TpmTracker implements Follower, TpmKeeper {
     const vm = this.#options.vms.get(sid);
     if (failures < reportedFailures || seen?.isShared || vm === undefined || vm.domain.tpmId === null || !isSource(vm))
       return [];
-    return [{ text: `a failover would lose changes to its TPM, because ${cause}`, prevents: false }];
+    return [{ text: `a failover would lose changes to its TPM, because ${cause}`, effect: 'unsafe' }];
   }
 
   /** 2: a change waits to be stored. 1: routine work is due. 0: nothing is. */

@@ -2,7 +2,8 @@
 
 import { limits } from '../../../../core/state/cluster-state.js';
 import type { UnstoredPart } from '../../../../core/state/unstored.js';
-import type { DefinitionChange, DefinitionStore, Finding } from '../../../../ports/resource-driver.js';
+import type { Finding } from '../../../../ports/finding.js';
+import type { DefinitionChange, DefinitionStore } from '../../../../ports/resource-driver.js';
 import { joinDefinition, mostVariables, type StateKind, type StoredState, type Vm } from '../definitions/definition.js';
 import type { LedgerEntry } from '../definitions/ledger.js';
 import type { Follower, Moment } from './follower.js';
