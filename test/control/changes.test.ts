@@ -215,7 +215,7 @@ t.test('a resource is not moved to a node that cannot run it', async (t) => {
   t.throws(() => planMove(cluster.context, 'vm:100', 'node2', 'migrate'), {
     code: 'HF_CONFLICT',
     message:
-      'vm:100 cannot be moved to node2, because node2 cannot run it (its disk is missing: mount it): fix that on node2, or choose another node',
+      'vm:100 cannot be moved to node2, because node2 cannot run it, since its disk is missing: mount it: fix that on node2, or choose another node',
   });
   t.match(planMove(cluster.context, 'vm:100', 'node3', 'migrate'), {
     subject: 'vm:100',

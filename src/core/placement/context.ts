@@ -100,6 +100,8 @@ export interface PlacedResource {
   readonly sid: string;
   /** Its current or last node; null if it has never had one. */
   readonly nodeId: number | null;
+  /** Why it has that node, although its last run was not there: it was added for it, or was assigned to it since. */
+  readonly unusedNode?: 'requested' | 'assigned' | undefined;
   /** It may be running on that node. False while it waits for a node. */
   readonly occupies: boolean;
   /** It is started or moving: not waiting, stopping, frozen, fenced or in error. */

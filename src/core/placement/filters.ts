@@ -167,7 +167,7 @@ function migrationBlocker(situation: Situation, node: PlacementNode, member: Pla
   const blocker = host === node ? undefined : host?.migrationBlockers?.get(member.sid);
   if (host === undefined || blocker === undefined) return null;
   const reason =
-    member === situation.asker ? blocker.reason : `${member.sid} cannot leave ${host.name} (${blocker.reason})`;
+    member === situation.asker ? blocker.reason : `${member.sid} cannot leave ${host.name}, since ${blocker.reason}`;
   return because(reason, blocker.remedy);
 }
 
@@ -188,7 +188,7 @@ function migrationObstacle(situation: Situation, node: PlacementNode, member: Pl
   const refusal = query.urgency === 'optional' ? context.node(nodeId)?.migrationRefusals?.get(sid) : undefined;
   return refusal === undefined
     ? null
-    : because(whose === '' ? refusal.reason : `${sid} stays (${refusal.reason})`, refusal.remedy);
+    : because(whose === '' ? refusal.reason : `${sid} stays, since ${refusal.reason}`, refusal.remedy);
 }
 
 function replica(situation: Situation, { name, replicaOf }: PlacementNode, member: PlacedResource): Reason | null {
@@ -214,7 +214,7 @@ function olderState({ query }: Situation, { missingPartOf }: PlacementNode, { si
 function preflight(situation: Situation, { name, obstacles }: PlacementNode, member: PlacedResource): Reason | null {
   const text = obstacles.get(member.sid);
   if (text === undefined) return null;
-  return because(`${name} cannot run ${subject(situation, member)} (${text})`, `fix that on ${name}`);
+  return because(`${name} cannot run ${subject(situation, member)}, since ${text}`, `fix that on ${name}`);
 }
 
 function faultOf({ faults }: PlacementNode, sid: string, phase: NodeFault['phase'], kind?: NodeFault['kind']) {
@@ -225,7 +225,7 @@ function fault(kind: NodeFault['kind'], phase: NodeFault['phase']): Filter['test
   return (situation, node, member) => {
     const found = faultOf(node, member.sid, phase, kind);
     if (found === undefined) return null;
-    return because(`${node.name} cannot run ${subject(situation, member)} (its ${found.text})`, found.remedy);
+    return because(`${node.name} cannot run ${subject(situation, member)}, since its ${found.text}`, found.remedy);
   };
 }
 

@@ -6,11 +6,11 @@
 import { assert } from '../errors.js';
 import { headingFor, type PlacedResource, type PlacementContext, type PlacementNode } from './context.js';
 import { rulesKeep } from './filters.js';
+import { meritOf, type Shortlists } from './merits.js';
 import { type Objection, objectionsTo, penaltyOf } from './objections.js';
 import { classOf, isOrigin, least, type PlacementQuery, type Situation, situationOf, turnOf } from './query.js';
 import { whyNone } from './reasons.js';
 import { sparingNodes } from './room.js';
-import { nameOfChoice } from './rules.js';
 
 export interface NodeSelection {
   readonly nodeId: number | null;
@@ -32,7 +32,7 @@ export function selectNode(context: PlacementContext, query: PlacementQuery): No
   const candidates = query.targetId === undefined ? context.available.filter(isAllowed) : target ? [target] : [];
   // Usually the best node passes all filters, and the others need not be asked.
   const isPlain = query.urgency !== 'joining' && situation.set.antiAffinities.length === 0;
-  const first = isPlain ? choose(situation, candidates) : null;
+  const first = isPlain ? choose(situation, candidates, { allowed: candidates }) : null;
   if (first !== null && objectionsTo(situation, first.node, () => true).length === 0)
     return { nodeId: first.node.nodeId, reason: first.reason, lacksMemory: false };
   const permitted = new Map<PlacementNode, readonly Objection[]>();
@@ -43,7 +43,8 @@ export function selectNode(context: PlacementContext, query: PlacementQuery): No
     if (veto === undefined) permitted.set(node, objections);
     lacksMemory ||= veto?.kind === 'memory';
   }
-  const choice = choose(situation, mildest(situation, permitted));
+  const left = mildest(situation, permitted);
+  const choice = choose(situation, left, { allowed: candidates, permitted: [...permitted.keys()], mildest: left });
   if (choice === null) return { nodeId: null, lacksMemory, reason: whyNone(situation) };
   const objections = permitted.get(choice.node);
   assert(objections !== undefined, `${choice.node.name} is selected, although a filter forbids it`);
@@ -75,14 +76,15 @@ function mildest(situation: Situation, permitted: ReadonlyMap<PlacementNode, rea
   return least(own.length > 0 ? own : all, (node) => penaltyOf(permitted.get(node) ?? []));
 }
 
-function choose(situation: Situation, nodes: readonly PlacementNode[]): Choice | null {
+/** @param shortlists how the nodes were found, which only the reason needs */
+function choose(situation: Situation, nodes: readonly PlacementNode[], shortlists: Shortlists): Choice | null {
   const { set } = situation;
   const settled = set.failback ? null : (joining(situation, nodes) ?? staying(situation, nodes));
   if (settled !== null) return settled;
   const preferred = least(nodes, (node) => classOf(set, node));
   const origin = preferred.find(({ nodeId }) => isOrigin(situation, nodeId));
   if (origin !== undefined) return { node: origin, reason: `it returns to ${origin.name} after maintenance` };
-  return joining(situation, preferred) ?? staying(situation, preferred) ?? best(situation, preferred);
+  return joining(situation, preferred) ?? staying(situation, preferred) ?? best(situation, preferred, shortlists);
 }
 
 /** Follows a member that is on its way. Otherwise chooses the node with the most members, and on a tie not its own. */
@@ -103,20 +105,28 @@ function joining({ query, set, asker, members, homes }: Situation, nodes: readon
 
 function staying({ query, set, asker }: Situation, nodes: readonly PlacementNode[]): Choice | null {
   const node = query.isSticky ? nodes.find(({ nodeId }) => nodeId === asker.nodeId) : undefined;
+  if (node === undefined) return null;
   const rest = set.failback ? '' : ', and does not fail back automatically';
-  return node ? { node, reason: `it was on ${node.name} before${rest}` } : null;
+  if (asker.unusedNode === undefined) return { node, reason: `it was on ${node.name} before${rest}` };
+  // A resource on DRBD gets the node on which it is added, even if nobody asks for that.
+  const isRequested = asker.unusedNode === 'requested' && node.replicaOf?.(asker.sid) === undefined;
+  return {
+    node,
+    reason: isRequested
+      ? `${node.name} was asked for when it was added`
+      : `it was already assigned to ${node.name}${rest}`,
+  };
 }
 
-function best(situation: Situation, nodes: readonly PlacementNode[]): Choice | null {
-  const { context, set, asker } = situation;
+function best(situation: Situation, nodes: readonly PlacementNode[], shortlists: Shortlists): Choice | null {
+  const { context, asker } = situation;
   if (nodes.length === 0) return null;
   const due = least(nodes, (node) => turnOf(situation, node));
   const scores = context.usage.scores(asker.load);
   const scoreOf = ({ nodeId }: PlacementNode): number => scores?.get(nodeId) ?? context.usage.resources(nodeId);
-  const [node] = least(sparingNodes(situation, due), scoreOf);
+  const sparing = sparingNodes(situation, due);
+  const [node, ...equals] = least(sparing, scoreOf);
   assert(node !== undefined, 'scoring has dropped every node');
-  const merit = `${node.name} ${scores ? 'balances the load best' : `runs the fewest resources (${scoreOf(node)})`}`;
-  const isBest = set.choice === null || classOf(set, node) === 0;
-  const rest = isBest ? '' : `; no node that ${nameOfChoice(set.choice)} ranks higher can take it`;
-  return { node, reason: merit + rest };
+  const scored = { node, equals, isByLoad: scores !== null };
+  return { node, reason: meritOf(situation, { ...shortlists, preferred: nodes, due, sparing }, scored) };
 }

@@ -1,5 +1,6 @@
 /** Puts the objections of the filters into sentences: about each node, or about all of them together. */
 
+import { maxListed } from '../names.js';
 import { capitalized, counted, list } from '../text.js';
 import type { PlacementNode } from './context.js';
 import type { FilterKind, Reason } from './filters.js';
@@ -67,7 +68,11 @@ function summaryOf(vetoes: readonly Objection[]): string {
     ...reasons((kind) => !isRule(kind) && kind !== 'availability'),
     ...reasons((kind) => kind === 'availability'),
   ];
-  return [...reasons(isRule), list(ofNodes)].filter(Boolean).join(', and ') || 'the cluster has no other node';
+  // The text of a check ends with its remedy, into which a plain "and" would run.
+  const hasRemedies = vetoes.some(({ kind }) => kind === 'preflight');
+  const more = ofNodes.length > maxListed ? [`${ofNodes.length - maxListed} more`] : [];
+  const joined = hasRemedies ? [...ofNodes.slice(0, maxListed), ...more].join('; and ') : list(ofNodes);
+  return [...reasons(isRule), joined].filter(Boolean).join(', and ') || 'the cluster has no other node';
 }
 
 /** Returns why no node can take the set, as a clause that could follow "because". */

@@ -74,7 +74,7 @@ t.test('a missing disk keeps a resource where it is', async (t) => {
   t.same(blockedOn2(world), [], 'node3 has it');
   world.absent.add(3);
   t.match(blockedOn2(world), [
-    /because node1 cannot run it \(its disk \/srv\/a is missing: mount it\) and node3 is unreachable: fix that on node1, or stop vm:1$/,
+    /because node1 cannot run it, since its disk \/srv\/a is missing: mount it; and node3 is unreachable: fix that on node1, or stop vm:1$/,
   ]);
 });
 
@@ -94,7 +94,7 @@ t.test('a set stays if no other node can run one of its members, and each names 
   bar(world, 'vm:1', 'its disk is missing: mount it', 1, 3);
   world.run(maintenance(2));
   t.same(world.round().length, 0);
-  t.match(blockedOn2(world), [/^vm:1 .* node1 cannot run it /, /^vm:2 .* node1 cannot run vm:1 /]);
+  t.match(blockedOn2(world), [/^vm:1 .* node1 cannot run it, /, /^vm:2 .* node1 cannot run vm:1, /]);
 });
 
 t.test('a resource waits its turn while one that it is kept apart from leaves the other node', async (t) => {

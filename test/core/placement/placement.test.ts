@@ -64,7 +64,8 @@ t.test('a resource does not go to a node that cannot start it, but stays where i
   const everywhere = world({ nodes: 2, barred: { 1: missing, 2: missing }, services: { x: waiting } });
   t.match(select(everywhere, 'x', 'best-score'), {
     nodeId: null,
-    reason: 'n1 cannot run it (its disk is missing: mount it) and n2 cannot run it (its disk is missing: mount it)',
+    reason:
+      'n1 cannot run it, since its disk is missing: mount it; and n2 cannot run it, since its disk is missing: mount it',
   });
   const rules = [together('r', 'x', 'a')];
   const kept = world({ nodes: 3, rules, barred: { 2: missing }, services: { a: 2, x: waiting } });

@@ -176,7 +176,9 @@ t.test('a move to a node whose storage hangs is dropped, even if a user has requ
   await all.world.runFor(60_000);
   await ask(all.world, { type: 'resource-move', sid: 'vm:1', kind: 'migrate', nodeId: 2 });
   t.equal(await leaves(all, 60), null);
-  t.match(all.world.trueLog.at(-1)?.command, { reason: 'node2 cannot run it (its storage /srv/a is not responding)' });
+  t.match(all.world.trueLog.at(-1)?.command, {
+    reason: 'node2 cannot run it, since its storage /srv/a is not responding',
+  });
 });
 
 t.test('a stopped VM starts on its old node without a network only if it may use no other', async (t) => {

@@ -7,6 +7,7 @@ import type { ClusterState, ServiceRecord } from '../../state/cluster-state.js';
 import { type Findings, lostRequirement } from '../../state/dependencies.js';
 import { bytesPerMiB, type ServiceLoad } from '../../state/load.js';
 import { mayRun, seeksNode } from '../../state/service-states.js';
+import { isNew } from '../../state/workloads.js';
 import {
   isMeasured,
   isRestarting,
@@ -108,6 +109,7 @@ function placed(resource: ServiceRecord, input: ManagerInput): PlacedResource {
   return {
     sid,
     nodeId,
+    unusedNode: occupies ? undefined : unusedNodeOf(resource, input),
     occupies,
     isActive: state === 'started' || state === 'migrate' || state === 'relocate',
     isStopping: state === 'request_stop',
@@ -122,6 +124,14 @@ function placed(resource: ServiceRecord, input: ManagerInput): PlacedResource {
     failedTargetIds: failedTargetsOf(input, sid),
     balanced: input.state.options.autoRebalance && mayBeBalanced(resource, input),
   };
+}
+
+function unusedNodeOf(resource: ServiceRecord, { state }: ManagerInput): PlacedResource['unusedNode'] {
+  const { nodeId, lastRun, uid, addedIndex } = resource;
+  // An older log has no `lastRun`.
+  if (lastRun !== undefined) return lastRun.nodeId === nodeId ? undefined : 'assigned';
+  if (!isNew(state, resource)) return undefined;
+  return resource.state === 'request_start' && uid === addedIndex ? 'requested' : 'assigned';
 }
 
 function mayBeBalanced(resource: ServiceRecord, input: ManagerInput): boolean {

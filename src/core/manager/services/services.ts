@@ -144,6 +144,15 @@ export function startIntent(resource: ServiceRecord, round: Round): Intent {
     const isSticky = round.placement.node(nodeId)?.unavailable === null;
     return { cause: 'failover', resource, isSticky, reason: (merit) => `${resource.reason}; ${merit}` };
   }
+  if (state === 'request_start_balance') {
+    // The node was chosen in the previous step, which has the reason.
+    return {
+      cause: 'start',
+      resource,
+      isSticky: true,
+      reason: (merit, targetId) => (targetId === nodeId ? resource.reason : merit),
+    };
+  }
   const spreads = spreadsStarts(round.state) && state === 'request_start' && failedNodeIds.length === 0;
   return { cause: 'start', resource, isSticky: !spreads };
 }
