@@ -10,6 +10,7 @@ import type { Problem } from '../core/problem.js';
 import { prefixed, problem } from '../core/problem.js';
 import { type Channels, limits } from '../core/state/cluster-state.js';
 import { migrateUriSyntax } from '../core/state/settings.js';
+import { complaintIn, remedyForToml } from './toml-errors.js';
 
 export const defaultConfigFile = '/etc/holdfast/holdfast.conf';
 
@@ -317,8 +318,8 @@ function parseToml(text: string, file: string): Readonly<Record<string, unknown>
     return parse(text, { maxDepth: maxTableDepth });
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
-    const [what = ''] = error.message.replace(/^Invalid TOML document: /, '').split('\n');
-    throw new HoldfastError('HF_CONFIG', `${file}:${error.line}:${error.column}: not valid TOML: ${printable(what)}`);
+    const cause = `${file}:${error.line}:${error.column}: not valid TOML: ${printable(complaintIn(error))}`;
+    throw new HoldfastError('HF_CONFIG', problem(cause, remedyForToml(error, text)));
   }
 }
 

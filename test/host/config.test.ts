@@ -311,3 +311,12 @@ t.test('the former keys of the heartbeat disk keep working, but not together wit
     problem: { remedy: 'remove pulseDisk' },
   });
 });
+
+t.test('a syntax error names what an editor has put into the file', async (t) => {
+  for (const space of ['\u00a0', '\u202f', '\u200b', '\u3000'])
+    t.match(sentence(`# a\nlogLevel =${space}"info"`), /^F:2:\d+: not valid TOML: .*: replace the invisible character/);
+  t.match(sentence('logLevel = “info”'), /: replace the typographic quotes/);
+  t.match(sentence('logLevel = info'), /: put the value in quotes$/);
+  for (const text of ['logLevel = "info"\rsocket = "/a"\r', '# a\rlogLevel = "info"\r'])
+    t.match(sentence(text), /: save the file with LF as the line ending/);
+});

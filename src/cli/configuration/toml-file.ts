@@ -5,6 +5,7 @@ import { parse, TomlError } from 'smol-toml';
 import { maxConfigurationBytes, type Path } from '../../control/configuration/document.js';
 import { decodeLeniently, decodeText } from '../../core/decoding.js';
 import { HoldfastError } from '../../core/errors.js';
+import { complaintIn, remedyForToml } from '../../host/toml-errors.js';
 import { terminal } from '../kit/question.js';
 
 const maxDepth = 8;
@@ -96,23 +97,11 @@ function parseToml(name: string, text: string): Readonly<Record<string, unknown>
     return parse(text, { maxDepth });
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
-    // The other lines of the message quote the file, which may have secrets.
-    const [what = ''] = error.message.replace(/^Invalid TOML document: /, '').split('\n');
-    const remedy = remedyFor(text.split('\n')[error.line - 1] ?? '');
     throw new HoldfastError(
       'HF_ARGUMENT',
-      `${name}:${error.line}:${error.column}: not valid TOML (${what}): ${remedy}`,
+      `${name}:${error.line}:${error.column}: not valid TOML (${complaintIn(error)}): ${remedyForToml(error, text)}`,
     );
   }
-}
-
-function remedyFor(line: string): string {
-  if (/[‘’“”„]/.test(line)) return 'replace the typographic quotes with straight ones';
-  if (/[\u00a0\u200b\ufeff]/.test(line))
-    return 'replace the invisible character, such as a no-break space, with a space';
-  if (/^\s*\[[^"']*[:/]/.test(line)) return 'put the name in quotes, as in [resources."vm:web"]';
-  if (/^[^="']*=\s*(?!true\b|false\b|[-+]?\d+\s*$)[^\s"'[{]/.test(line)) return 'put the value in quotes';
-  return 'correct this line';
 }
 
 function tryParse(text: string): unknown {

@@ -57,6 +57,8 @@ const keyPattern = /^[\w.:/-]+$/;
 /** @throws HF_COROSYNC */
 export function parseSections(text: string): Section {
   const file: Section = { path: '', opening: { text: '' }, parts: [], closing: { text: '' } };
+  // If it begins with a comment, it would otherwise seem empty.
+  if (/^[^\n\r]*\r[^\n]+\n?$/.test(text) && text.includes('{')) throw withCarriageReturns();
   const open = [file];
   for (const [index, line] of (text.match(/[^\n]*\n|[^\n]+$/g) ?? []).entries()) {
     const inner = open.at(-1) ?? file;
@@ -76,9 +78,8 @@ export function parseSections(text: string): Section {
 }
 
 function parseLine(text: string, { path }: Section, number: number): Section | Setting | Line | 'end' {
-  if (encodeConf(text.replace(/\n$/, '')).length > maxLineBytes) {
-    throw unreadable(`line ${number} is longer than ${maxLineBytes} bytes`);
-  }
+  if (encodeConf(text.replace(/\n$/, '')).length > maxLineBytes)
+    throw badLine(text, number, `is longer than ${maxLineBytes} bytes`);
   const content = trim(text.replace(/\r?\n$|\r$/, ''));
   if (content === '' || content.startsWith('#')) return { text };
   // A brace takes precedence over a colon, wherever it is on the line.
@@ -90,21 +91,34 @@ function parseLine(text: string, { path }: Section, number: number): Section | S
     if (name !== '' && brace === content.length - 1) {
       return { path: inner, opening: { text }, parts: [], closing: { text: '' } };
     }
-    throw unreadable(`line ${number} must have the name of a section before the brace, and nothing after it`);
+    throw badLine(text, number, 'must have the name of a section before the brace, and nothing after it');
   }
   if (colon >= 0 && name !== '' && keyPattern.test(inner)) {
     return { text, path: inner, value: trim(content.slice(colon + 1)) };
   }
   if (content === '}') return 'end';
-  throw unreadable(`line ${number} is neither a section nor a setting`);
+  throw badLine(text, number, 'is neither a section nor a setting');
+}
+
+/** What cannot be seen in an editor is the more likely cause, and the harder one to find. */
+function badLine(text: string, number: number, fault: string): HoldfastError {
+  if (/\r[^\r\n]/.test(text)) return withCarriageReturns();
+  const remedy = /(?! )[\p{Z}\p{Cf}]/u.test(text)
+    ? 'remove the invisible character in it, such as a no-break space'
+    : undefined;
+  return unreadable(`line ${number} ${fault}`, remedy);
+}
+
+function withCarriageReturns(): HoldfastError {
+  return unreadable('it has lines that end with CR alone', 'save it with LF as the line ending');
 }
 
 function trim(text: string): string {
   return inBlanks.exec(text)?.[1] ?? '';
 }
 
-export function unreadable(why: string): HoldfastError {
-  return new HoldfastError('HF_COROSYNC', problem(`corosync.conf cannot be read: ${why}`, 'correct it'));
+export function unreadable(why: string, remedy = 'correct it'): HoldfastError {
+  return new HoldfastError('HF_COROSYNC', problem(`corosync.conf cannot be read: ${why}`, remedy));
 }
 
 /** Returns all sections with this path, however they are nested. */
