@@ -169,7 +169,8 @@ function workOf(record: ServiceRecord): Work | null {
     case 'request_start':
     case 'request_start_balance':
     case 'stopped':
-      return isWanted(record) ? start(null) : null;
+      // With new parameters, it counts as requested to stop until they are applied.
+      return isWanted(record) || (record.isRestarting && !record.removing) ? start(null) : null;
     case 'started':
       if (record.requested === 'ignored') return null;
       if (mustStop) return leave(stopKind, null, true);

@@ -114,3 +114,19 @@ t.test('a stop that has to wait is one task, under the name of its user', async 
     t.equal(`${earlier[0]?.kind} ${earlier[0]?.state}`, before, name);
   }
 });
+
+t.test('the restart for new parameters is one task', async (t) => {
+  const { all, after } = await start(t);
+  const tasks = () => all().flatMap((task) => (task.sid === 'ocf:a' ? `${task.state}: ${taskText(task)}` : []));
+  await after(10_000, 'add', 'ocf:a', '--agent', 'Dummy', '--node', 'node1', 'state=/a');
+  await after(30_000, 'set', 'ocf:a', 'state=/b');
+  t.same(tasks(), ['done: restart on node1', 'done: start on node1']);
+  await after(0, 'set', 'ocf:a', 'state=/c');
+  await after(30_000, 'set', 'ocf:a', 'state=/d');
+  t.notMatch(tasks().join(), /cancelled|failed/, 'with a second change meanwhile');
+  const before = tasks();
+  await after(30_000, 'set', 'ocf:a', 'state=/e', '--state', 'stopped');
+  t.same(tasks(), ['done: stop on node1', ...before], 'with a stop');
+  await after(30_000, 'set', 'ocf:a', 'state=/f', '--state', 'started');
+  t.same(tasks(), ['done: start on node1', 'done: stop on node1', ...before], 'with a start');
+});
