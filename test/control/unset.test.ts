@@ -31,3 +31,21 @@ t.test('a name that means two things is refused, and a prefix says which is mean
   t.match(await set('--unset', 'param.state'), { exitCode: 2, stderr: 'ocf:db has no parameter state' });
   t.match(await set('--unset', 'setting.port'), { exitCode: 2, stderr: "cannot unset 'port'" });
 });
+
+t.test('the refusal to remove a group has one command for its members', async (t) => {
+  const cluster = await ServedCluster.start(t, checkingDrivers);
+  const refusal = async () => (await cluster.holdfast('groupremove', 'prod')).stderr;
+  const follow = async () =>
+    cluster.holdfast(...(/'holdfast (.*)'/.exec(await refusal())?.[1]?.split(' ') ?? []), '--yes');
+  await cluster.holdfast('groupadd', 'prod', '--nodes', 'node1');
+  for (let number = 1; number <= 22; number++)
+    await cluster.holdfast('add', `ocf:${number}`, '--agent', 'Dummy', '--group', 'prod', '--state', 'stopped');
+  t.match(await refusal(), /ocf:4 and 18 more are in group prod: .* ocf:20 --unset group' first, .* the other 2 /);
+  t.has(await follow(), { exitCode: 0 });
+  t.match(
+    await refusal(),
+    /ocf:21 and ocf:22 are in group prod: run 'holdfast set ocf:21 ocf:22 --unset group' first \[/,
+  );
+  t.has(await follow(), { exitCode: 0 });
+  t.has(await cluster.holdfast('groupremove', 'prod'), { exitCode: 0 });
+});

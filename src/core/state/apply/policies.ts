@@ -1,6 +1,7 @@
 /** Commands about groups, rules, options and notification channels, and the commands that disarm and arm the cluster. */
 
-import { unsetPrefixes } from '../../names.js';
+import { compareSids, unsetPrefixes } from '../../names.js';
+import { list, plural } from '../../text.js';
 import { isShutDown, startFirst } from '../cluster-shutdown.js';
 import {
   type ApplyResult,
@@ -48,14 +49,22 @@ export function noSuchGroup(name: string): ApplyResult {
 
 export function removeGroup(state: ClusterState, name: string): ApplyResult {
   if (state.groups[name] === undefined) return noSuchGroup(name);
-  const user = Object.values(state.services).find((service) => service.group === name);
-  if (user !== undefined) {
-    const prefix = Object.hasOwn(asConfigured(user).parameters, 'group') ? unsetPrefixes.setting : '';
-    const remedy = `run 'holdfast set ${user.sid} --unset ${prefix}group' first`;
-    return refuse('HF_CONFLICT', `${user.sid} is in group ${name}: ${remedy}`);
-  }
+  const members = Object.values(state.services).filter((service) => service.group === name);
+  if (members.length > 0) return refuse('HF_CONFLICT', stillHasMembers(name, members));
   delete state.groups[name];
   return done;
+}
+
+/** A longer command would not fit on the screen. */
+const maxMembersInCommand = 20;
+
+function stillHasMembers(group: string, members: readonly ServiceRecord[]): string {
+  const sids = members.map(({ sid }) => sid).sort(compareSids);
+  const hasParameter = members.some((each) => Object.hasOwn(asConfigured(each).parameters, 'group'));
+  const named = sids.slice(0, maxMembersInCommand);
+  const command = `holdfast set ${named.join(' ')} --unset ${hasParameter ? unsetPrefixes.setting : ''}group`;
+  const rest = named.length < sids.length ? `, and then do the same for the other ${sids.length - named.length}` : '';
+  return `${list(sids)} ${plural(sids.length, 'is', 'are')} in group ${group}: run '${command}' first${rest}`;
 }
 
 export function setRule(state: ClusterState, { rule, mode }: Command & { type: 'rule-set' }): ApplyResult {
