@@ -6,9 +6,21 @@ import { maxListedChanges } from '../control/changes/change-list.js';
 import type { Rehearsal } from '../control/changes/change-planner.js';
 import { type Mutation, parseMutation } from '../control/changes/table.js';
 import { applyRequest } from '../control/configuration/configuration-planner.js';
-import { agent, boolean, list, type NameKind, node, parameters, pathNames, sid, word } from '../control/fields.js';
+import {
+  agent,
+  boolean,
+  list,
+  type NameKind,
+  node,
+  parameters,
+  pathNames,
+  sid,
+  thingNamedIn,
+  word,
+} from '../control/fields.js';
 import { parseBody, quoted } from '../control/parse-body.js';
 import type { CheckRequest } from '../control/resource-check.js';
+import { remedyForReference } from '../control/unusable-names.js';
 import { HoldfastError } from '../core/errors.js';
 import { limits } from '../core/state/cluster-state.js';
 import type { Changes } from './agent-access.js';
@@ -158,6 +170,9 @@ export function decodeName({ kind, encoded }: NameInPath): string {
 
 function parseName(kind: NameKind, value: string): string {
   const { what, rule, schema } = pathNames[kind];
-  if (schema.safeParse(value).success) return value;
-  throw new HoldfastError('HF_ARGUMENT', `the name of the ${what} ${rule}, not ${quoted(value)}`);
+  const { error } = schema.safeParse(value);
+  if (error === undefined) return value;
+  const thing = thingNamedIn(error.issues[0]);
+  const remedy = thing === undefined ? '' : `: ${remedyForReference(thing)}`;
+  throw new HoldfastError('HF_ARGUMENT', `the name of the ${what} ${rule}, not ${quoted(value)}${remedy}`);
 }

@@ -14,6 +14,7 @@ import {
 import { limits } from '../core/state/cluster-state.js';
 import { isHypervisor } from '../core/state/fence-devices.js';
 import { allowedValues, parseValue, requestedStates, type Setting, type ValuesOf } from '../core/state/settings.js';
+import type { NamedThing } from './unusable-names.js';
 
 /** The prefix may be omitted if the rest is unambiguous. */
 const agentPattern = /^(?:ocf:[A-Za-z0-9][A-Za-z0-9_.-]{0,63}:)?[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/;
@@ -51,12 +52,26 @@ export function list<Item extends z.ZodType>(item: Item, most: number): z.ZodTyp
   return z.array(item, { error: 'must be a list' }).max(most, { error: `must have at most ${most} items` });
 }
 
+/** The options of a check of a name. Its issue says what is named, so that the error can have a remedy. */
+export function naming(thing: NamedThing, error: string) {
+  return { error, params: { thing } };
+}
+
+/** Returns what the invalid name in an issue was meant to name; undefined for any other issue. */
+export function thingNamedIn(issue: z.core.$ZodIssue | undefined): NamedThing | undefined {
+  return issue?.code === 'custom' ? issue.params?.thing : undefined;
+}
+
 /** A resource. The agent resolves a name without a type, such as web or 100. */
 export const sid = z
   .string({ error: sidRule })
-  .refine((value) => sidPattern.test(value) || bareNamePattern.test(value), { error: sidRule });
-export const identifier = z.string({ error: identifierRule }).refine(isIdentifier, { error: identifierRule });
-export const node = z.string({ error: nodeRule }).regex(nodeNamePattern, { error: nodeRule });
+  .refine((value) => sidPattern.test(value) || bareNamePattern.test(value), naming('resource', sidRule));
+export const groupName = z.string({ error: identifierRule }).refine(isIdentifier, naming('group', identifierRule));
+export const ruleName = z.string({ error: identifierRule }).refine(isIdentifier, naming('rule', identifierRule));
+export const node = z
+  .string({ error: nodeRule })
+  .refine((value) => nodeNamePattern.test(value), naming('node', nodeRule))
+  .meta({ pattern: nodeNamePattern.source });
 export const agent = z.string({ error: agentRule }).regex(agentPattern, { error: agentRule });
 export const parameterName = z.string({ error: parameterRule }).regex(parameterNamePattern, { error: parameterRule });
 
@@ -127,7 +142,7 @@ export function schemaOf(row: Setting): z.ZodType {
     case 'probe':
       return text.refine((value) => parseValue(row, value) !== null, { error: `must be ${allowedValues(row)}` });
     case 'group':
-      return identifier;
+      return groupName;
     case 'resources':
       return list(sid, limits.dependencies);
   }
@@ -140,8 +155,8 @@ export const pathNames: Readonly<
   Record<NameKind, { readonly what: string; readonly rule: string; readonly schema: z.ZodType }>
 > = {
   sid: { what: 'resource', rule: sidRule, schema: sid },
-  group: { what: 'group', rule: identifierRule, schema: identifier },
-  rule: { what: 'rule', rule: identifierRule, schema: identifier },
+  group: { what: 'group', rule: identifierRule, schema: groupName },
+  rule: { what: 'rule', rule: identifierRule, schema: ruleName },
   node: { what: 'node', rule: nodeRule, schema: node },
   agent: { what: 'resource agent', rule: agentRule, schema: agent },
   device: { what: 'fence device', rule: deviceRule, schema: device },

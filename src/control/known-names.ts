@@ -4,6 +4,7 @@ import { AssertionError, HoldfastError } from '../core/errors.js';
 import { nearestName } from '../core/names.js';
 import type { ClusterState, Group, NodeRecord, Rule, ServiceRecord } from '../core/state/cluster-state.js';
 import { type ResourceSetting, resourceSettings } from '../core/state/settings.js';
+import { remedyForReference } from './unusable-names.js';
 
 /** Accepts the name without its type if only one resource has it: `web` for `ocf:web`, `100` for `vm:100`. */
 export function serviceNamed(state: ClusterState, name: string): ServiceRecord {
@@ -37,7 +38,7 @@ export function sidNamed(known: readonly string[], name: string): string {
     const meant = known.find((each) => bare(each) === near);
     if (meant !== undefined) throw notFound('resource', name, [meant], '', meant);
   }
-  throw notFound('resource', name, known, "'holdfast config' lists all resources");
+  throw notFound('resource', name, known, remedyForReference('resource'));
 }
 
 /**
@@ -60,20 +61,20 @@ export function nodeNamed(state: ClusterState, name: string): NodeRecord {
     'node',
     name,
     nodes.map((node) => node.name),
-    "'holdfast status' lists all nodes",
+    remedyForReference('node'),
   );
 }
 
 export function groupNamed(state: ClusterState, name: string): Group {
   const found = Object.hasOwn(state.groups, name) ? state.groups[name] : undefined;
   if (found !== undefined) return found;
-  throw notFound('group', name, Object.keys(state.groups), "'holdfast groupconfig' lists all groups");
+  throw notFound('group', name, Object.keys(state.groups), remedyForReference('group'));
 }
 
 export function ruleNamed(state: ClusterState, id: string): Rule {
   const found = Object.hasOwn(state.rules, id) ? state.rules[id] : undefined;
   if (found !== undefined) return found;
-  throw notFound('rule', id, Object.keys(state.rules), "'holdfast rules list' lists all rules");
+  throw notFound('rule', id, Object.keys(state.rules), remedyForReference('rule'));
 }
 
 function notFound(

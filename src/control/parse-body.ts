@@ -4,13 +4,17 @@ import type { z } from 'zod';
 import { HoldfastError } from '../core/errors.js';
 import { nearestName } from '../core/names.js';
 import { isPlainProbe } from '../core/secrets.js';
-import { parameterRule } from './fields.js';
+import { parameterRule, thingNamedIn } from './fields.js';
+import { remedyForNewName, remedyForReference } from './unusable-names.js';
 
 /** The schema must be an object, so that an error can suggest the nearest known field. */
 export type BodySchema<Body> = z.ZodObject & z.ZodType<Body>;
 
 /** The fields that can hold a secret. Every local user can read the others in the status. */
 const secretFields = ['webhook', 'command', 'migrateUri', 'parameters', 'probe'];
+
+/** The fields that name a new resource, group or rule. All other names refer to something that exists. */
+const namingFields = ['sid', 'name', 'id'];
 
 /** @throws HF_ARGUMENT */
 export function parseBody<Body>(schema: BodySchema<Body>, body: unknown): Body {
@@ -43,7 +47,10 @@ function sentenceOf(issue: z.core.$ZodIssue, known: readonly string[], body: unk
   const isHarmless =
     first === 'probe' && typeof given === 'string' ? isPlainProbe(given) : !secretFields.includes(first ?? '');
   const isShown = typeof given !== 'object' && isHarmless;
-  return `${where} ${issue.message}${!isShown ? '' : `, not ${JSON.stringify(given).slice(0, 80)}`}`;
+  const cause = `${where} ${issue.message}${!isShown ? '' : `, not ${JSON.stringify(given).slice(0, 80)}`}`;
+  const thing = thingNamedIn(issue);
+  if (thing === undefined) return cause;
+  return `${cause}: ${namingFields.includes(where) ? remedyForNewName(thing, String(given)) : remedyForReference(thing)}`;
 }
 
 /** Quotes at most 80 characters of a value. */

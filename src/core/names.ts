@@ -8,7 +8,7 @@ export const sidPattern = /^[a-z][a-z0-9]*:[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/;
 
 /** Describes `sidPattern`. It follows the name of a field, or the invalid name. */
 export const sidRule =
-  'must be written TYPE:NAME, such as ocf:web, with up to 64 letters, digits, "_", "." and "-" in the name';
+  'must be written TYPE:NAME, such as ocf:web, with up to 64 letters, digits, "_", "." and "-" in the name, which begins with a letter or digit';
 
 /** The name of a resource without its type, such as `web` for `ocf:web`. */
 export const bareNamePattern = /^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/;

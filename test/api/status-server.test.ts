@@ -462,10 +462,18 @@ t.test('malformed requests', async (t) => {
     [['GET', '/v1/resources/ocf:web/remove'], 405, /supports POST, not GET/],
     [['GET', '/v1/status?x=1'], 400, /has no query parameter/],
     [['GET', '/v1/resources/ocf:web'], 404, /no resource ocf:web/],
-    [['GET', '/v1/resources/'], 400, /the name of the resource must be written TYPE:NAME, .*, not ""$/],
+    [
+      ['GET', '/v1/resources/'],
+      400,
+      /the name of the resource must be written TYPE:NAME, .*, not "": 'holdfast config' lists all resources$/,
+    ],
     [['GET', '/v1/resources/%zz'], 400, /hexadecimal/],
     [['GET', `/v1/resources/ocf:${'w'.repeat(65)}`], 400, /must be written TYPE:NAME/],
-    [['POST', '/v1/resources/%2e%2e%2fx/remove'], 400, /must be written TYPE:NAME, .*, not "\.\.\/x"$/],
+    [
+      ['POST', '/v1/resources/%2e%2e%2fx/remove'],
+      400,
+      /must be written TYPE:NAME, .*, not "\.\.\/x": 'holdfast config' lists all resources$/,
+    ],
     [
       ['POST', '/v1/resources/ocf:web/enable', { body: { now: true } }],
       400,
@@ -482,7 +490,7 @@ t.test('malformed requests', async (t) => {
     [add({ agent: 'heartbeat:IPaddr2' }), 400, /agent must be written ocf:PROVIDER:TYPE/],
     [add({ agent: 'ocf:..:IPaddr2' }), 400, /agent must be written ocf:PROVIDER:TYPE/],
     [add({ state: 'on' }), 400, /state must be one of "started"/],
-    [add({ sid: '../100' }), 400, /sid must be written TYPE:NAME, .*, not "\.\.\/100"$/],
+    [add({ sid: '../100' }), 400, /sid must be written TYPE:NAME, .*, not "\.\.\/100": begin with the type, /],
     [add({ priority: 2_000 }), 400, /priority must be an integer from -1000 to 1000, not 2000$/],
     [
       ['POST', '/v1/groups', { body: { name: 'g', nodes: [{ name: 'n1' }, { name: 'n2' }, { name: 'n1' }] } }],
@@ -520,7 +528,11 @@ t.test('malformed requests', async (t) => {
     ],
     [post('options', { autoRebalanceMargin: 1.5 }), 400, /autoRebalanceMargin must be a number from 0 to 1/],
     [post('nodes/node1/maintenance', {}), 400, /enabled is missing: it must be true or false/],
-    [post('nodes/%2f/maintenance', { enabled: true }), 400, /the name of the node must consist of .*, not "\/"$/],
+    [
+      post('nodes/%2f/maintenance', { enabled: true }),
+      400,
+      /the name of the node must consist of .*, not "\/": 'holdfast status' lists all nodes$/,
+    ],
     [post('nodes/node1/confirm-off', {}), 400, /will run twice and damage their data/],
     [
       post('nodes/node1/confirm-off', { confirmed: false }),

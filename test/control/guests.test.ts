@@ -118,3 +118,12 @@ t.test('a secret is not passed to another node while others on the network could
   await cluster.holdfast(...add);
   t.equal(sourceOf('vm:web'), 'node2');
 });
+
+t.test('a VM with an unusable name is marked, and both the list and the error say how to rename it', async (t) => {
+  const { cluster } = await start(t, { node1: [guest('Windows Server 2022')] });
+  const remedy = `run "virsh domrename 'Windows Server 2022' Windows-Server-2022" on its node, and add it as vm:Windows-Server-2022`;
+  const { stdout } = await cluster.holdfast('guests');
+  t.match(stdout, /^vm:Windows Server 2022 \(node1, stopped\)\n {2}cannot be added, because .* letters, digits/);
+  t.match(stdout, remedy);
+  t.match(await cluster.holdfast('add', 'vm:Windows Server 2022'), { exitCode: 2, stderr: remedy });
+});

@@ -7,7 +7,7 @@ import {
   agent,
   boolean,
   fenceAgent,
-  identifier,
+  groupName,
   level,
   list,
   nameToUnset,
@@ -16,6 +16,7 @@ import {
   optionalShapeOf,
   parameterName,
   parameters,
+  ruleName,
   sid,
   state,
   text,
@@ -54,7 +55,7 @@ const groupFields = {
   nofailback: z.exactOptional(boolean),
   comment: z.exactOptional(text),
 };
-export const groupAdd = z.strictObject({ ...groupFields, name: identifier });
+export const groupAdd = z.strictObject({ ...groupFields, name: groupName });
 export const groupSet = z.strictObject({ ...groupFields, unset });
 
 const ruleType = word(['node-affinity', 'resource-affinity']);
@@ -69,7 +70,7 @@ const ruleFields = {
 };
 /** Accept the rule even if it contradicts others, and so has no effect. */
 const force = z.exactOptional(boolean);
-export const ruleAdd = z.strictObject({ ...ruleFields, force, id: identifier, type: ruleType });
+export const ruleAdd = z.strictObject({ ...ruleFields, force, id: ruleName, type: ruleType });
 export const ruleSet = z.strictObject({ ...ruleFields, force, type: z.exactOptional(ruleType), unset });
 
 export const fenceAdd = z.strictObject({ node, level: level.default(1), agent: fenceAgent, parameters });

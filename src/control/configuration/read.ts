@@ -18,6 +18,7 @@ import {
 import type { FenceAdd, GroupAdd, RuleAdd } from '../changes/bodies.js';
 import * as fields from '../fields.js';
 import { quoted } from '../parse-body.js';
+import { remedyForNewName } from '../unusable-names.js';
 import { type DocumentErrors, documentFormat, KeyError, type Section } from './document.js';
 import { forms, isTable, type Resolve, TableReader } from './table-reader.js';
 
@@ -88,7 +89,10 @@ function topOf(document: unknown): Readonly<Record<string, unknown>> {
 
 function checkName(what: string, name: string, schema: z.ZodType): void {
   const [issue] = schema.safeParse(name).error?.issues ?? [];
-  if (issue !== undefined) throw new HoldfastError('HF_ARGUMENT', `the ${what} ${quoted(name)} ${issue.message}`);
+  if (issue === undefined) return;
+  const thing = fields.thingNamedIn(issue);
+  const remedy = thing === undefined ? '' : `: ${remedyForNewName(thing, name)}`;
+  throw new HoldfastError('HF_ARGUMENT', `the ${what} ${quoted(name)} ${issue.message}${remedy}`);
 }
 
 /** Returns an object with the entries whose value is present. */
@@ -155,7 +159,7 @@ function withPriorities(nodes: unknown): unknown {
 }
 
 function readGroup(name: string, table: unknown, resolve: Resolve): GroupAdd {
-  checkName('group', name, fields.identifier);
+  checkName('group', name, fields.groupName);
   const reader = new TableReader(`group ${name}`, table, ['nodes', 'restricted', 'nofailback', 'comment'], resolve);
   return present<GroupAdd>({
     name,
@@ -167,7 +171,7 @@ function readGroup(name: string, table: unknown, resolve: Resolve): GroupAdd {
 }
 
 /** A name without its type could come to mean another resource. */
-const fullSid = z.string({ error: sidRule }).regex(sidPattern, { error: sidRule });
+const fullSid = z.string({ error: sidRule }).refine((sid) => sidPattern.test(sid), fields.naming('resource', sidRule));
 
 // Building a schema takes longer than reading a rule with it.
 const ruleType = fields.word(['node-affinity', 'resource-affinity']);
@@ -175,7 +179,7 @@ const affinity = fields.word(['positive', 'negative']);
 const members = fields.list(fullSid, limits.members);
 
 function readRule(id: string, table: unknown, resolve: Resolve): RuleAdd {
-  checkName('rule', id, fields.identifier);
+  checkName('rule', id, fields.ruleName);
   const keys = ['type', 'affinity', 'resources', 'nodes', 'strict', 'disabled', 'comment'];
   const reader = new TableReader(`rule ${id}`, table, keys, resolve);
   const type = reader.required('type', 'text', ruleType);

@@ -1,0 +1,48 @@
+/** An error about an unusual name says which characters are allowed, and how to go on. */
+
+import t from 'tap';
+import { remedyForNewName } from '../../src/control/unusable-names.js';
+import { isIdentifier, sidPattern } from '../../src/core/names.js';
+import { checkingDrivers } from '../fixtures/configuration.js';
+import fc from '../fixtures/seeded-fast-check.js';
+import { ServedCluster } from '../fixtures/sim/served-cluster.js';
+
+t.test('each kind of name has its remedy', async (t) => {
+  const cluster = await ServedCluster.start(t, checkingDrivers);
+  const cases = [
+    [['add', 'vm:Büro (alt)'], `"virsh domrename 'Büro (alt)' Buro-alt"`],
+    [['add', 'vm:-old'], '"virsh domrename -- -old old"'],
+    [['add', 'VM:web'], ': write vm:web'],
+    [['add', 'Windows Server'], ': begin with the type'],
+    [['add', 'ocf:my ip', '--agent', 'Dummy'], ': use a name such as ocf:my-ip'],
+    [['add', 'unit:pg@15.service'], ': add it as unit:pg-15.service with the parameter unit=pg@15.service'],
+    [['add', 'vm:a', '--group', 'a b'], ": 'holdfast groupconfig' lists all groups"],
+    [['add', 'vm:a', '--node', 'a b'], ": 'holdfast status' lists all nodes"],
+    [['groupadd', '1st floor', '--nodes', 'node1'], ': use a name such as group-1st-floor'],
+    [
+      ['groupadd', 'constructor', '--nodes', 'node1'],
+      ': this name is reserved, so use a name such as group-constructor',
+    ],
+    [['rules', 'add', 'node-affinity', 'a/b', '--resources', 'vm:a', '--nodes', 'node1'], ': use a name such as a-b'],
+    [['rules', 'remove', 'a b'], ": 'holdfast rules list' lists all rules"],
+  ] as const;
+  for (const [command, remedy] of cases) {
+    const answer = await cluster.holdfast(...command);
+    t.match(answer, { exitCode: 2, stderr: remedy }, command.join(' '));
+    t.match(answer.stderr, /letters, digits|printable characters/);
+  }
+});
+
+t.test('a suggested name is accepted', async (t) => {
+  const lastWord = (text: string): string => text.split(' ').at(-1) ?? '';
+  fc.assert(
+    fc.property(
+      fc.oneof(fc.string({ minLength: 1, size: 'large' }), fc.string({ minLength: 1, unit: 'grapheme' })),
+      (name) => {
+        const sid = lastWord(remedyForNewName('resource', `vm:${name}`));
+        return sidPattern.test(sid) && isIdentifier(lastWord(remedyForNewName('group', name)));
+      },
+    ),
+  );
+  t.pass();
+});
