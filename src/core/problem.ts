@@ -10,7 +10,7 @@ export interface Problem {
   readonly remedy?: string;
   /** What a program or the kernel has reported. `text` has it as `aside` writes it. */
   readonly error?: string;
-  /** What happens next and when, as a sentence. In `text`, it precedes the remedy. */
+  /** What happens next and when, as a sentence. In `text`, it precedes the remedy, and may be all there is. */
   readonly next?: string;
 }
 
@@ -24,7 +24,7 @@ export function problem(cause: string, remedy?: string, error?: string): Problem
 
 /** Puts text from elsewhere in parentheses, after a space. Its own become brackets, so that none are nested. */
 export function aside(text: string): string {
-  return ` (${text.replaceAll('(', '[').replaceAll(')', ']')})`;
+  return text === '' ? '' : ` (${text.replaceAll('(', '[').replaceAll(')', ']')})`;
 }
 
 /** Adds what happens next. */

@@ -402,7 +402,11 @@ t.test('every command that changes the cluster, and its dry run', async (t) => {
     const args = typed.split(' ');
     const before = control.mutations.length;
     const dry = await run([...args, '--dry-run']);
-    t.match(dry, { exitCode: 0, stderr: '', stdout: /relocate ocf:web node1 -> node2.*nothing was changed/s }, typed);
+    t.match(
+      dry,
+      { exitCode: 0, stderr: '', stdout: /ocf:web +stops on node1, and starts on node2.*nothing was changed/s },
+      typed,
+    );
     t.same(control.previews.at(-1), mutation, typed);
     t.equal(control.mutations.length, before, 'a dry run changes nothing');
     const made = await run(args);
@@ -471,7 +475,7 @@ t.test('explanations, decisions, rules, groups and options', async (t) => {
   await run(['groupadd', 'g', '--nodes', 'n1']);
   await run(['rules', 'add', 'resource-affinity', 'r', '--resources', 'vm:100,vm:7', '--affinity', 'negative']);
   const looks: readonly (readonly [string, RegExp])[] = [
-    ['explain 100', /^vm:100: started on node1\n {2}it runs on node1 since 17\nnode1: here\n/],
+    ['explain 100', /^vm:100 is .*\n {2}it runs on node1 since 17\n\nNODE .*\nnode1 +here /],
     ['decisions', /decision 1\n.* 2 {2}decision 2\n$/],
     ['decisions --limit 1', /^[^\n]* 2 {2}decision 2\n$/],
     ['groupconfig', /^group: g\n\tnodes n1\n$/],
@@ -496,9 +500,9 @@ t.test('explanations, decisions, rules, groups and options', async (t) => {
   t.match(await run(['explain', 'vm:1']), { exitCode: 1, stderr: /no resource vm:1/ });
   t.match(await run(['explain', '--without', 'node2']), {
     exitCode: 0,
-    stdout: 'if node2 failed now:\n\tocf:web -> node1 (NOT ENOUGH MEMORY, node1 runs the fewest services (1))\n',
+    stdout: /^if node2 failed now:\n.*\n {2}ocf:web +node1 +NOT ENOUGH MEMORY, node1 runs the fewest services \(1\)\n$/,
   });
-  t.match(await run(['explain', 'web', '--without', 'node2']), { exitCode: 0, stdout: /ocf:web -> node1/ });
+  t.match(await run(['explain', 'web', '--without', 'node2']), { exitCode: 0, stdout: /ocf:web +node1/ });
   t.match(await run(['explain', 'vm:1', '--without', 'node2']), {
     exitCode: 1,
     stderr: /vm:1 is not running on node2: /,

@@ -488,19 +488,18 @@ t.test('groups, rules and options', async (t) => {
 
 t.test('explanations and previews', async (t) => {
   t.same(renderExplanation(someExplanation, service, plain), [
-    'ocf:web: started on node1',
+    'ocf:web is running on node1.',
     '  it runs on node1 since 17',
-    'node1: here',
-    '  rule r prefers it',
-    'node2: excluded',
-    '  it is in maintenance',
+    '',
+    'NODE   CHOICE    WHY',
+    'node1  here      rule r prefers it',
+    'node2  excluded  it is in maintenance',
   ]);
-  t.same(renderPreview(somePreview, plain), [
-    'this would happen:',
-    '  relocate ocf:web node1 -> node2 (node1 is entering maintenance)',
-    'before and after:',
-    '  ocf:web: node1 started -> node2 started',
+  t.same(renderPreview({ ...somePreview, interrupted: ['ocf:web'] }, plain), [
     'NO NODE for ocf:db: no node has room',
+    '1 resource would be interrupted:',
+    '  RESOURCE  WHAT HAPPENS                         WHY',
+    '  ocf:web   stops on node1, and starts on node2  node1 is entering maintenance',
     'BLOCKED: vm:1 cannot leave node1, because rule r allows only node1: change the rule',
     'WARNING: node3 was not heard',
     'nothing was changed (dry run)',

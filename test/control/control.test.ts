@@ -93,6 +93,9 @@ function flawedVms(fix: () => Promise<string>): DefinedVms {
   };
 }
 
+/** The cluster of these tests has one node. */
+const alone = "ocf:web cannot fail over, because there is no other node: see 'holdfast status'";
+
 t.test('a new resource has the defaults for all settings that are not given', async (t) => {
   const { control, change, driver } = await controlled();
   await change(add('ocf:web'));
@@ -408,11 +411,11 @@ t.test(
     t.match(await changed, { warnings: [text] });
     const report = () => statusReport(reportInput(node, clock.bootMs()));
     t.match(report(), {
-      warnings: [{ about: 'services', level: 'warning', text }],
+      warnings: [{ code: 'single-node' }, { about: 'services', level: 'warning', text }],
       nodes: [{ staying: [{ sid: 'ocf:db', ...cause }], empty: false }],
       services: [{ detail: `cannot leave, because ${cause.reason}` }],
     });
-    t.match(control.work.explain('ocf:db').sentences, ['It is running on node1.', `${text.replace('ocf:db', 'It')}.`]);
+    t.match(control.work.explain('ocf:db').sentences, [`${text.replace('ocf:db', 'It')}.`]);
     t.match(await control.changes.preview(add('ocf:web')), { staying: [] }, 'what stays anyway is no news');
     await change({ ...maintenance, body: { enabled: false } });
     t.match(report(), { warnings: [], nodes: [{ staying: [] }], services: [{ detail: null }] });
@@ -501,9 +504,10 @@ t.test('what may harm a resource is fixed on its node, and in the cluster', asyn
   t.same((await control.check({ sid: 'ocf:web', agent })).warnings, [advice], 'before it is added');
   const added = { path: '/v1/resources', name: '', body: { sid: 'ocf:web', agent } } as const;
   t.same((await control.changes.preview({ ...added, body: { ...added.body, fix: true } })).warnings, [
+    alone,
     'would be fixed: it may break',
   ]);
-  t.same((await settled(control.changes.mutate(added))).warnings, [advice], 'it is added all the same');
+  t.same((await settled(control.changes.mutate(added))).warnings, [alone, advice], 'it is added all the same');
   t.match(await control.check({ sid: 'web' }), { warnings: [advice], nodes: [{ canRun: true }] });
   t.equal(here.fixed, 0);
 
@@ -555,7 +559,7 @@ t.test('a new resource is stored without its flaw', async (t) => {
     body: { sid: 'ocf:web', agent, fix: true },
   });
   await settle(1_000);
-  t.same((await answer).warnings, ['fixed, effective at the next start; until then, it may break']);
+  t.same((await answer).warnings, [alone, 'fixed, effective at the next start; until then, it may break']);
   t.equal(running.node.log.committed.services['ocf:web']?.definition, 'sound');
 });
 

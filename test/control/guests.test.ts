@@ -36,8 +36,8 @@ async function start(t: Test, guests: Readonly<Record<string, readonly HostGuest
       return Promise.all(
         asked.map(async (node) => {
           if (silent.has(node.name)) return { node: node.name, answer: null };
-          const { changes } = controlOf(node, new Map([['vm', driverOf(node.name)]]), hosts);
-          if (request.kind === 'record') throw new Error('no guest has a record');
+          const { changes, nodeRecords } = controlOf(node, new Map([['vm', driverOf(node.name)]]), hosts);
+          if (request.kind === 'record') return { node: node.name, answer: nodeRecords.serve(request.record) };
           return { node: node.name, answer: await changes.serve(request).catch((error: Error) => error) };
         }),
       );
@@ -70,7 +70,7 @@ t.test("another node's VM is added with that node's definition, under the user's
   t.match(await cluster.holdfast('add', 'vm:web'), { exitCode: 0, stderr: /^$/ });
   t.equal(sourceOf('vm:web'), 'node2');
   await cluster.world.runFor(10_000);
-  t.match(await cluster.holdfast('tasks'), { stdout: /vm:web: start on node\d \(after \d s, by \S+/ });
+  t.match(await cluster.holdfast('tasks'), { stdout: /vm:web +start on node\d +\d s +\S+/ });
   t.match(await cluster.holdfast('add', 'vm:none'), { exitCode: 1, stderr: /no vm:none here/ });
 });
 

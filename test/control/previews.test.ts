@@ -38,11 +38,15 @@ async function start(t: Test) {
 
 t.test('what is running is adopted, and not started', async (t) => {
   const { cluster, preview } = await start(t);
-  t.match(await preview('add ocf:up --agent Dummy --node node3'), /adopt ocf:up node1 .*not interrupted: ocf:up/s);
-  t.match(await preview('add ocf:down --agent Dummy --node node3'), /start ocf:down node3/);
+  t.match(
+    await preview('add ocf:up --agent Dummy --node node3'),
+    /^no resource would be interrupted:.*ocf:up +is adopted on node1/s,
+  );
+  t.match(await preview('add ocf:down --agent Dummy --node node3'), /ocf:down +starts on node3/);
   const file = `[resources."ocf:up"]\nagent = "Dummy"\n[resources."vm:web"]\ndefinition = '''\n${domainXml()}'''`;
   const both = await preview(`apply ${cluster.write('c.toml', file)}`);
-  for (const part of [/adopt ocf:up node1/, /adopt vm:web node2/, /not interrupted: /]) t.match(both, part);
+  for (const part of [/ocf:up +is adopted on node1/, /vm:web +is adopted on node2/, /no resource would be interrupted/])
+    t.match(both, part);
 });
 
 t.test('a migration that libvirt would refuse is not promised', async (t) => {
@@ -53,14 +57,17 @@ t.test('a migration that libvirt would refuse is not promised', async (t) => {
   for (const { drivers } of world.nodes) Object.assign(drivers.get('vm') ?? {}, { check });
   await world.runFor(150_000);
   const drain = await preview('maintenance enable node2');
-  t.match(drain, /relocate vm:1 node2 -> node\d, minutes later.*\ninterrupted: vm:1\nnot interrupted: vm:2\n/s);
   t.match(
     drain,
-    /vm:1 will be restarted on node\d once its migration has failed, because it has snapshots: delete them/,
+    /^1 resource would be interrupted:.*vm:1 +stops on node2, and starts on node\d, minutes later.*\nwithout an interruption:.*vm:2 /s,
+  );
+  t.match(
+    drain,
+    /vm:1 will be restarted on another node once its migration has failed, because it has snapshots: delete them/,
   );
   t.match(await preview('migrate vm:1 node3'), /no resource would move.*vm:1 stays where it is, because it has snap/s);
   const rule = await preview('rules add node-affinity r --resources vm:1,vm:2 --nodes node3');
-  t.match([/migrate vm:1/.test(rule), /migrate vm:2/.test(rule), rule], [false, true, /it has snapshots/]);
+  t.match([/vm:1 +migrates/.test(rule), /vm:2 +migrates/.test(rule), rule], [false, true, /it has snapshots/]);
   const moves = () =>
     diagnose({ ...healthy, status: statusOf(world.node(1)) }).filter(({ check }) => check === 'moves');
   t.strictSame(
@@ -68,13 +75,20 @@ t.test('a migration that libvirt would refuse is not promised', async (t) => {
     [['warning', 'migration-refused']],
   );
   const { stdout } = await cluster.holdfast('explain', '--without', 'node2');
-  t.match(stdout, /\nits resources start elsewhere after 1\d s\n$/, "that is this cluster's fence bound");
+  t.match(
+    stdout,
+    /^if node2 failed now, its resources start elsewhere after 1\d s:\n/,
+    "that is this cluster's fence bound",
+  );
   await cluster.holdfast('stop', 'vm:1');
   await world.runFor(30_000);
   t.match(moves(), [{ level: 'good' }], 'a stopped VM needs no live migration');
   await cluster.holdfast('start', 'vm:1');
   refusals = [];
   await world.runFor(150_000);
-  t.match(await preview('maintenance enable node2'), /\nnot interrupted: vm:1, vm:2\n/);
+  t.match(
+    await preview('maintenance enable node2'),
+    /^no resource would be interrupted:.*vm:1 +migrates.*vm:2 +migrates/s,
+  );
   t.match(moves(), [{ level: 'good' }]);
 });

@@ -235,8 +235,10 @@ t.test('a command and a file get the same verdict, and have the same effect', as
       [byFile, await applyArguments(byFile, file)],
     ] as const;
     const [previews, verdicts, exports]: [string[], string[], string[]] = [[], [], []];
+    const interrupted: string[][] = [];
     for (const [cluster, args] of ways) {
       previews.push(await verdictOf(cluster, [...args, '--dry-run']));
+      interrupted.push(JSON.parse((await cluster.holdfast(...args, '--dry-run', '--json')).stdout).interrupted ?? []);
       verdicts.push(await verdictOf(cluster, args));
       await cluster.world.runFor(8_000);
       exports.push((await cluster.holdfast('export', '--with-secrets')).stdout);
@@ -244,7 +246,15 @@ t.test('a command and a file get the same verdict, and have the same effect', as
     const [verdict = ''] = verdicts;
     t.match(verdict, says, command);
     t.equal(verdicts[1], verdict, `${command}, through apply`);
-    t.strictSame(previews, isHiddenFromPreview ? ['', ''] : [verdict, verdict], `${command}, as a dry run`);
+    // A preview lists the interruptions, in place of this warning.
+    const [warning = ''] = /^this also .*\n?/m.exec(verdict) ?? [];
+    const rest = isHiddenFromPreview ? '' : verdict.replace(warning, '').trim();
+    t.strictSame(previews, [rest, rest], `${command}, as a dry run`);
+    for (const sid of warning.match(/ocf:\w+/g) ?? [])
+      t.ok(
+        interrupted.every((sids) => sids.includes(sid)),
+        sid,
+      );
     t.equal(exports[1], exports[0], `the effect of ${command}`);
   }
 });

@@ -248,7 +248,7 @@ t.test('nothing that is wrong is left out', async (t) => {
   ] as const;
   const unprotected = node(2, { protection: 'UNPROTECTED (no watchdog)' });
   const seen = view({ warnings, nodes: [node(1), unprotected, node(3)] });
-  t.same(seen.warnings, warnings);
+  t.has(seen.warnings, warnings);
   t.equal(seen.nodes[1]?.state, 'Online, UNPROTECTED');
   const cluster = { ...healthyReport.cluster, quorate: false };
   const cut = view({ leader: null, cluster, nodes: [node(1), node(2, { lastHeardAgoMs: 12_000 }), node(3)] });

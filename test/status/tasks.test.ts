@@ -42,7 +42,7 @@ t.test('each request is one task, on every node', async (t) => {
   t.equal(all().length, 1 + steps.length);
   t.same(all('node3'), all());
   const { stdout } = await cluster.holdfast('tasks');
-  t.match(stdout, / done +vm:1: live migration from node2 to node3 \(after 2\d s, by /);
+  t.match(stdout, / done +vm:1 +live migration from node2 to node3 +2\d s +\S+/);
   t.same(JSON.parse((await cluster.holdfast('tasks', '--json')).stdout), { tasks: all() });
 });
 

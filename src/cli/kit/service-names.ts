@@ -76,6 +76,6 @@ function findPart(part: string, text: string, from: number): number {
 
 function checked(name: string): string {
   if (/^[A-Za-z0-9*?][A-Za-z0-9_.:*?-]{0,127}$/.test(name)) return name;
-  const text = `"${name}" is not a resource name: write TYPE:NAME, or a pattern such as 'ocf:app*'`;
+  const text = `"${name}" is not a resource name: write TYPE:NAME with letters, digits, "_", "." and "-", or a pattern such as 'ocf:app*'; 'holdfast status' lists the names`;
   throw new HoldfastError('HF_ARGUMENT', text);
 }

@@ -12,7 +12,7 @@ const collectLists = (text: string, earlier: readonly string[] = []): string[] =
 export function addStatusCommand(program: Command, finish: Finish): void {
   const isPve = isHaManager(program);
   const command = program
-    .command(isPve ? 'status' : 'status [sid...]')
+    .command(isPve ? 'status' : 'status [resource...]')
     .description(isPve ? 'show the cluster, its nodes and its resources' : 'show the cluster, or some of its resources')
     .addOption(isPve ? flag('verbose', verboseHelp) : new Option('--verbose', verboseHelp));
   if (!isPve) {

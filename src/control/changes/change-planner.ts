@@ -100,9 +100,8 @@ export class ChangePlanner {
     const untested = await testMigrationLinks(this.#agent, this.#ports.hosts, sourceIds);
     const preview = previewCommands(managerInputOf(this.#agent), steps, found);
     const warnings = [...accepted.flatMap((change) => change.warnings), ...untested];
-    const stops = interruptions(managerInputOf(this.#agent), steps[0] ?? [], preview);
     const unchanged = made.length === 0 && refusals.length === 0 && ({ unchanged: true } as const);
-    return { ...preview, ...unchanged, warnings: distinct([...warnings, ...stops, ...preview.warnings]), refusals };
+    return { ...preview, ...unchanged, warnings: distinct([...warnings, ...preview.warnings]), refusals };
   }
 
   /** Tries out a list of changes without making them. Rejects with HF_NO_QUORUM. */

@@ -1,6 +1,6 @@
 /** Plans the maintenance of a node. Its command names the VMs that may be restarted, and its answer announces each of them. */
 
-import { unmigratedAfter } from '../../core/explain/preview.js';
+import { unmigratedAfter, unmigratedWarnings } from '../../core/explain/preview.js';
 import { consequenceOf } from '../../core/log/usable-votes.js';
 import { movesLive } from '../../core/manager/input.js';
 import { hasSafeDefaults } from '../../core/state/defaults.js';
@@ -36,7 +36,7 @@ export async function planMaintenance(context: ChangeContext, node: string, enab
   const veto = announcedRestarts
     .slice(0, 1)
     .map((sid) => `to keep a VM running instead, run 'holdfast set ${sid} --on-migrate-failure wait'`);
-  const warnings = [risk, untested, unmigrated.map(({ warning }) => warning), veto].flat();
+  const warnings = [risk, untested, unmigratedWarnings(unmigrated), veto].flat();
   return planned(name, { ...command, ...(announcedRestarts.length > 0 && { announcedRestarts }) }, warnings);
 }
 

@@ -66,7 +66,9 @@ export async function planAdd(
   const { warnings, ...kept } = await fixFlaw(driver, resource, wish);
   const tpm = await withTpm(context, driver, { ...command, ...kept });
   const { added, unshared } = await withDiskLocations(context, tpm.added);
-  const all = [...fixes, ...unshared, ...warnings, ...tpm.warnings, ...verdict.warnings];
+  const isAlone = context.state.electorate?.nodes.length === 1;
+  const alone = isAlone ? [`${sid} cannot fail over, because there is no other node: see 'holdfast status'`] : [];
+  const all = [...alone, ...fixes, ...unshared, ...warnings, ...tpm.warnings, ...verdict.warnings];
   return { ...planned(sid, added, all), found: verdict.found };
 }
 

@@ -11,7 +11,6 @@ import { planned } from '../changes/planned-change.js';
 import { type InspectedAgent, managerInputOf, refuseIfClosed } from '../controlled-agent.js';
 import { boolean } from '../fields.js';
 import { fixFindings } from '../fixes.js';
-import { interruptions } from '../review/interruptions.js';
 import { harmsOf, refusalFor } from '../review/outages.js';
 import { review, type Verdict } from '../review/review.js';
 import { type Difference, differencesOf } from './differences.js';
@@ -97,8 +96,7 @@ export class ConfigurationPlanner {
     const preview = previewCommands(input, [[command]], verdict.found);
     const { moves, interrupted = [], unplaced, staying } = preview;
     const fixes = await fixFindings(verdict.fixes, { fix: true, isReal: false });
-    const stops = interruptions(input, [command], preview);
-    const warnings = [...new Set([...fixes, ...plan.warnings, ...verdict.warnings, ...stops, ...preview.warnings])];
+    const warnings = [...new Set([...fixes, ...plan.warnings, ...verdict.warnings, ...preview.warnings])];
     return {
       changed: true,
       differences,

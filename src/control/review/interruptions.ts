@@ -1,6 +1,6 @@
 /** Says which resources a change would stop or restart although it does not name them. */
 
-import { type Preview, previewCommands } from '../../core/explain/preview.js';
+import { previewCommands } from '../../core/explain/preview.js';
 import type { ManagerInput } from '../../core/manager/input.js';
 import { ruledAmong } from '../../core/placement/rules.js';
 import { type ClusterState, type Command, isBatchPart, partsOf } from '../../core/state/cluster-state.js';
@@ -22,8 +22,8 @@ function mayInterrupt(state: ClusterState, all: readonly Command[]): boolean {
   return Object.values(state.services).some(({ requires }) => requires.some((sid) => named.has(sid)));
 }
 
-/** @param preview of these commands, if the caller has one */
-export function interruptions(input: ManagerInput, commands: readonly Command[], preview?: Preview): string[] {
+/** For a change that is made without a preview, which would list these. */
+export function interruptions(input: ManagerInput, commands: readonly Command[]): string[] {
   const { state } = input;
   if (!mayInterrupt(state, commands)) return [];
   const named = new Set(commands.flatMap(partsOf).flatMap((part) => ('sid' in part ? part.sid : [])));
@@ -31,7 +31,7 @@ export function interruptions(input: ManagerInput, commands: readonly Command[],
   const moved = commands.flatMap(
     (command) => (command.type === 'resource-move' && state.services[command.sid]?.stack) || [],
   );
-  const { moves, interrupted = [] } = preview ?? previewCommands(input, [commands]);
+  const { moves, interrupted = [] } = previewCommands(input, [commands]);
   const sids = interrupted.filter((sid) => !named.has(sid) && !moved.includes(state.services[sid]?.stack ?? ''));
   const lastMoves = new Map(moves.map(({ sid, how }) => [sid, how]));
   const stopped = sids.filter((sid) => lastMoves.get(sid) === 'stop');

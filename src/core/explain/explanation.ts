@@ -160,7 +160,7 @@ function past({ failedNodeIds, failedMoves }: ServiceRecord, round: Round): Line
   const failed = [...new Set(failedNodeIds)].map((nodeId) => round.nameOf(nodeId)).join(', ');
   return [
     failed !== '' && `It has failed on ${failed}.`,
-    failedMoves > 0 && `Failed moves since the last successful one: ${failedMoves}. The next one is delayed.`,
+    failedMoves > 0 && `Failed moves since the last successful one: ${failedMoves}.`,
   ];
 }
 
@@ -182,11 +182,9 @@ function future(resource: ServiceRecord, round: Round, selection: NodeSelection)
 function whereNext(resource: ServiceRecord, round: Round, { nodeId, reason }: NodeSelection): string | null {
   const { state, order } = resource;
   if (!isWanted(resource) || order !== null || isMoving(state) || state === 'error' || state === 'freeze') return null;
-  if (round.input.members.size === 0) return null;
-  if (nodeId === null) {
-    const isSaid = whyWaiting(resource, round) === reason || whyBlocked(resource, round) !== null;
-    return isSaid ? null : `No node can take it now, because ${reason}.`;
-  }
+  if (round.input.members.size === 0 || whyBlocked(resource, round) !== null) return null;
+  if (nodeId === null)
+    return whyWaiting(resource, round) === reason ? null : `No node can take it now, because ${reason}.`;
   if (nodeId === resource.nodeId && mayRun(state))
     return reason === resource.reason ? 'It stays there.' : `It stays there: ${reason}.`;
   return `The best node for it now is ${round.nameOf(nodeId)}: ${reason}.`;

@@ -10,7 +10,7 @@ import type { PlacementContext } from '../placement/context.js';
 import type { Reason } from '../placement/filters.js';
 import { type ClusterState, type Command, partsOf } from '../state/cluster-state.js';
 import { seeksNode } from '../state/service-states.js';
-import { list } from '../text.js';
+import { list, plural } from '../text.js';
 import { type BlockedResource, blockedResources, misplacedResources, withheldFailbacks } from './blocked.js';
 import { whyWaiting } from './explanation.js';
 import { causedMoves, Forecast, finished, interruptedBy, type PreviewedMove } from './forecast.js';
@@ -98,7 +98,7 @@ export function previewCommands(
     ...(unchecked.length > 0 && { unchecked: unchecked.map(({ sid }) => sid) }),
     warnings: [
       ...new Set(unchecked.map(({ warning }) => warning)),
-      ...unmigratedIn(forecast).flatMap(({ sid, warning }) => (baseline.failedMigrations.has(sid) ? [] : warning)),
+      ...unmigratedWarnings(unmigratedIn(forecast).filter(({ sid }) => !baseline.failedMigrations.has(sid))),
       ...newly(withheldFailbacks, anyway, final).map(([sid, cause]) => `${sid} stays where it is, because ${cause}`),
       ...arrivalWarnings(present, moves),
       ...jobWarnings(present, moves),
@@ -151,7 +151,8 @@ const offStates: readonly string[] = ['stopped', 'error'];
 export interface Unmigrated {
   readonly sid: string;
   readonly isRestarted: boolean;
-  readonly warning: string;
+  /** Why its migration would fail, as a clause. */
+  readonly cause: string;
 }
 
 /** Returns the VMs that the command would have to move, and that would fail to migrate. */
@@ -170,8 +171,24 @@ function unmigratedIn({ failedMigrations, moves }: Forecast): Unmigrated[] {
     if (last?.how === 'migrate') return [];
     // A VM is also stopped and started with one that it requires.
     const isRestarted = last?.how === 'relocate' || last?.how === 'start';
-    const fate = isRestarted ? `will be restarted on ${last.to} once its migration has failed` : 'stays where it is';
-    return { sid, isRestarted, warning: `${sid} ${fate}, because ${cause}` };
+    return { sid, isRestarted, cause };
+  });
+}
+
+/** Returns one for each cause and fate. It names every VM, because that is what announces a restart. */
+export function unmigratedWarnings(all: readonly Unmigrated[]): string[] {
+  const groups = new Map<string, Unmigrated & { readonly sids: string[] }>();
+  for (const each of all) {
+    const key = `${each.isRestarted} ${each.cause}`;
+    const group = groups.get(key) ?? { ...each, sids: [] };
+    groups.set(key, group);
+    group.sids.push(each.sid);
+  }
+  return [...groups.values()].map(({ sids, isRestarted, cause }) => {
+    const fate = isRestarted
+      ? `will be restarted on another node once ${plural(sids.length, 'its migration has', 'their migrations have')} failed`
+      : plural(sids.length, 'stays where it is', 'stay where they are');
+    return `${sids.join(', ')} ${fate}, because ${cause}`;
   });
 }
 

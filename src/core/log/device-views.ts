@@ -128,7 +128,7 @@ export function whyNotWithDevice(
   if (!isDeviceQuorumWithout(electorate, knownIds) || unbrokenIds.length > 0)
     return deviceWait(hold, electorate, answeredIds, unbrokenIds, context);
   return absent === ''
-    ? `the store of ${lost} was lost, and may have been newer than the others: restore a copy (see holdfast-maintenance(7)), or ${forceQuorum}`
+    ? `the store of ${lost} was lost, and may have been newer than the others: restore a copy as holdfast-maintenance(7) describes, or ${forceQuorum}`
     : `quorum depends on the quorum device, and another node may have a newer log: ${waitingFor(absent)}`;
 }
 

@@ -45,7 +45,7 @@ function problemOf(id: string, template: string, root: ProblemPart, parts: reado
   const node = causes.every((each) => each.node === root.node) ? root.node : null;
   const resourcesOf = (some: readonly ProblemPart[]): string[] => distinct(some.flatMap(({ resources }) => resources));
   const texts = (field: 'detail' | 'next' | 'remedy' | 'error'): string[] =>
-    distinct(ordered.flatMap((part) => part[field] ?? []));
+    distinct(ordered.flatMap((part) => part[field] || []));
   const names = [...resourcesOf(parts), ...parts.flatMap((part) => part.node ?? [])];
   const sentences = (all: readonly string[]): string[] =>
     all.slice(0, maxSentences).map((each) => sentence(each, names));

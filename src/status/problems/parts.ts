@@ -20,7 +20,7 @@ export function partsOf(status: StatusReport): ProblemPart[] {
   const awaited = new Set(absent.flatMap(({ resources }) => resources));
   return [
     ...absent,
-    ...warnings.flatMap((warning) => (isBlocked(warning) ? [] : partOf(warning, status))),
+    ...warnings.flatMap((warning) => (isBlocked(warning) ? [] : partOf(warning, status, absent.length > 0))),
     ...(status.cluster.quorate ? outagesOf(status, awaited) : []),
     ...status.nodes.flatMap(({ name, staying }) =>
       blockadeOf(
@@ -39,8 +39,11 @@ export function partsOf(status: StatusReport): ProblemPart[] {
   ];
 }
 
-function partOf(warning: Warning, { local }: StatusReport): ProblemPart {
-  const { code, level, title, subjects, next, remedy, error } = warning;
+function partOf(warning: Warning, { local }: StatusReport, isNodeAbsent: boolean): ProblemPart {
+  const { code, level, title, subjects, next, error } = warning;
+  // The absent node has that remedy already.
+  const remedy = code === 'quorum-at-risk' && isNodeAbsent ? undefined : warning.remedy;
+  const detail = causeOf(warning) === next ? undefined : causeOf(warning);
   const isOwn = subjects.length === 1 && subjects[0] === local.name;
   const node = warning.node ?? (isOwn ? local.name : null);
   return {
@@ -49,7 +52,7 @@ function partOf(warning: Warning, { local }: StatusReport): ProblemPart {
     title,
     node,
     resources: resourcesAmong(subjects),
-    detail: causeOf(warning),
+    detail,
     next,
     remedy,
     error,

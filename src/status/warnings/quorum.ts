@@ -13,6 +13,7 @@ import { type Problem, problem } from '../../core/problem.js';
 import { isQuorum, nodeName } from '../../core/state/electorate.js';
 import type { ReportInput } from '../input.js';
 import { isolationOf, isolationWarning } from '../isolation.js';
+import { withMarkedRemedy } from '../remedies.js';
 import { logConflicts } from '../replicas.js';
 import type { IsolationStatus } from '../report.js';
 import { forceObstacle, onlyWitnesses } from '../store.js';
@@ -74,10 +75,8 @@ export function leaseWarning({ node, nowMs, keeper }: ReportInput): Problem | nu
   if (!cluster?.leaseWatch.isRunningOut || !isEnforced(cluster.watchdog) || isolationOf(node, cluster, nowMs))
     return null;
   const leftS = Math.max(0, Math.round((cluster.lease.deadlineMs - nowMs) / 1_000));
-  return problem(
-    `this node will self-fence in ${leftS} s unless it reaches enough other nodes again`,
-    'check its network',
-  );
+  const next = `this node will self-fence in ${leftS} s unless it reaches enough other nodes again`;
+  return { ...problem(next, 'check its network'), next };
 }
 
 /** Returns null unless no node reaches another over the network. */
@@ -138,6 +137,6 @@ function wordsFor(stall: Stall, cluster: ClusterPart, nowMs: number): Problem {
       `see 'holdfast status' on the other nodes, and if nodes or stores are lost for good, ${forceQuorum}`)
     : undefined;
   if (stall.cause === 'no-view' && replica.waitingFor !== null)
-    return problem('the cluster cannot commit yet', replica.waitingFor);
+    return withMarkedRemedy(`the cluster cannot commit yet: ${replica.waitingFor}`);
   return problem(`the cluster cannot commit${stall.cause === 'no-view' ? ' yet' : ''} (${stall.text})`, hint);
 }

@@ -21,7 +21,7 @@ t.test('a shutdown needs a confirmation, can be previewed and repeated, and chan
   const exported = await cluster.holdfast('export');
   t.match(await cluster.holdfast('cluster', 'shutdown'), { exitCode: 2, stderr: /add --yes/ });
   const preview = await cluster.holdfast('cluster', 'shutdown', '--power-off', '--dry-run');
-  t.match(preview.stdout, /stop ocf:web node3.*stop ocf:db node2.*then the nodes power off/s);
+  t.match(preview.stdout, /ocf:web +stops on node3.*ocf:db +stops on node2.*then the nodes power off/s);
   t.notMatch(preview.stdout, /NO NODE/);
   t.equal(hostsOf(cluster.world, 'ocf:db', 'ocf:web'), '2 3');
 

@@ -33,7 +33,7 @@ t.test('it shows the difference and the moves, and changes nothing unless it is 
     preview.stdout,
     /^\+ group g\n {4}nodes = \["node2"\]\n~ resource ocf:a\n {4}group: \(unset\) -> "g"\n {4}max-restart: 5 -> \(unset\)\n\+ resource ocf:b\n/,
   );
-  t.match(preview.stdout, /ocf:a.*node1 -> node2/);
+  t.match(preview.stdout, /ocf:a +stops on node1, and starts on node2/);
   t.match(await apply(text), { exitCode: 2, stderr: /add --yes/ });
   t.equal(JSON.stringify(world.state), before);
   t.match(JSON.parse((await apply(text, '--json', '--yes')).stdout), {
@@ -135,7 +135,8 @@ t.test('new parameters restart a running resource, and count as applied meanwhil
   const changed = resource('a', `parameters.password = "${planted}"`);
   t.match(await apply(changed, '--yes'), {
     exitCode: 0,
-    stdout: /password: the secret changes\n.*old: "1" -> \(unset\).*stop ocf:a .*start ocf:a .*interrupted: ocf:a/s,
+    stdout:
+      /password: the secret changes\n.*old: "1" -> \(unset\).*1 resource would be interrupted.*ocf:a +stops.*ocf:a +starts/s,
   });
   t.equal(world.state.services['ocf:a']?.parameters.old, '1');
   t.match(await apply(changed), { stdout: 'nothing to change\n' });

@@ -89,7 +89,7 @@ const faults: readonly (readonly [string, Partial<Facts>, string, Finding['level
     withServices({ state: 'error', running: false, detail: 'login failed with s3cret' }),
     'services',
     'problem',
-    /^ocf:web should be running, but is not \(error on node1\)$/,
+    /^ocf:web should be running, but is in error on node1$/,
     /^run 'holdfast explain ocf:web'$/,
   ],
   [
@@ -118,7 +118,7 @@ const faults: readonly (readonly [string, Partial<Facts>, string, Finding['level
     withServices({ running: false, detail: 'starting' }),
     'services',
     'warning',
-    /^ocf:web should be running, but is not \(started on node1\)$/,
+    /^ocf:web should be running, but is starting on node1$/,
     /^run 'holdfast explain/,
   ],
   [
@@ -206,8 +206,8 @@ const faults: readonly (readonly [string, Partial<Facts>, string, Finding['level
     { corosyncConf: parseConf('nodelist {\n node {\n ring0_addr: 127.0.0.1\n }\n}') },
     'corosync',
     'problem',
-    /^this host is not in a cluster$/,
-    /^run 'holdfast cluster create'/,
+    /^this host has no cluster in corosync.conf/,
+    /^run 'holdfast cluster create NAME'/,
   ],
   [
     'a single link',
@@ -215,7 +215,7 @@ const faults: readonly (readonly [string, Partial<Facts>, string, Finding['level
     'links',
     'warning',
     /a single link/,
-    /ring1_addr/,
+    /holdfast cluster add-link/,
   ],
   [
     'a broken link',
@@ -425,7 +425,11 @@ t.test('without the agent, the rest is checked, and the watchdog is assessed as 
     { level: 'problem', text: /^UNPROTECTED, .*it was never tested$/, remedy: 'validate it' },
   );
   t.match(found({ ...off, neighbours: null })[1], { check: 'corosync', level: 'problem', remedy: /start corosync/ });
-  t.match(found({ ...off, neighbours: null, corosyncConf: null })[1], { check: 'corosync', text: /no configuration/ });
+  t.match(found({ ...off, neighbours: null, corosyncConf: null })[1], {
+    check: 'corosync',
+    text: /no cluster in corosync.conf/,
+    remedy: /holdfast cluster create/,
+  });
 });
 
 t.test('an agent that cannot reach corosync knows little, and none of that is reported as good', async (t) => {
@@ -457,7 +461,10 @@ t.test('the command', needsRoot, async (t) => {
     exitCode: 1,
     stdout: /^\d problems? \(agent.*\n.*\n\tPROBLEM {2}agent: cannot reach holdfastd.*\n.*-> start/,
   });
-  t.match(off.stdout, /PROBLEM {2}corosync: .*the section totem is not closed\n.*-> correct it/);
+  t.match(
+    off.stdout,
+    /PROBLEM {2}corosync: .*the section totem is not closed \[corosync-conf-invalid\]\n.*-> correct it/,
+  );
 
   const log = { warn: () => undefined, error: () => undefined };
   const clientCredentials = () => ({ pid: process.pid, uid: 0, gid: 0 });
@@ -493,4 +500,22 @@ t.test("Debian's sample corosync.conf is neither called authenticated nor well c
   const findings = diagnose({ ...healthy, corosyncConf });
   for (const name of ['links', 'encryption'])
     t.equal(findings.find(({ check }) => check === name)?.level, 'note', name);
+});
+
+t.test('a warning that only doctor finds has a code, and can be muted for some nodes or for all', async (t) => {
+  const found = (mutedWarnings: string, code: string) =>
+    diagnose({
+      ...healthy,
+      status: { ...status, options: { ...status.options, mutedWarnings } },
+      isClockSynchronized: false,
+      corosyncConf: healthy.corosyncConf && {
+        ...healthy.corosyncConf,
+        nodes: healthy.corosyncConf.nodes.map((each) => ({ ...each, addresses: each.addresses.slice(0, 1) })),
+      },
+    }).find((each) => each.code === code);
+  t.has(found('', 'single-link'), { level: 'warning' });
+  t.match(found('', 'single-link'), { remedy: /holdfast cluster add-link/ });
+  t.has(found('single-link', 'single-link'), { level: 'note', isMuted: true });
+  t.has(found('clock-unsynchronized,node2', 'clock-unsynchronized'), { level: 'warning' });
+  t.has(found('clock-unsynchronized,node1', 'clock-unsynchronized'), { level: 'note', isMuted: true });
 });

@@ -28,7 +28,7 @@ t.test('each command returns when its goal is reached', async (t) => {
   t.match(await holdfast('relocate ocf:a node2 --wait'), {
     exitCode: 0,
     stdout: /running on node2/,
-    stderr: /being relocated to node2/,
+    stderr: /is relocating to node2/,
   });
   cluster.betweenRequestsMs = Number.POSITIVE_INFINITY;
   t.equal(places('ocf:a'), 'node2');
@@ -47,7 +47,7 @@ t.test('new parameters are previewed as a restart, and awaited with the dependan
   world.setBehaviour('ocf:b', { startMs: [5_000, 5_000] });
   await holdfast('add ocf:b --agent Dummy --requires ocf:a --wait');
   t.match(await holdfast('set ocf:a state=/new --dry-run'), {
-    stdout: /stop ocf:b .*stop ocf:a node1 \(its parameters were changed\).*start ocf:a node1.*start ocf:b /s,
+    stdout: /ocf:b +stops.*ocf:a +stops on node1 +its parameters were changed.*ocf:a +starts on node1.*ocf:b +starts/s,
   });
   t.match(await holdfast('set ocf:a state=/new --wait'), {
     exitCode: 0,

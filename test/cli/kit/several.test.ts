@@ -122,7 +122,7 @@ t.test('one preview and one confirmation precede several changes', async (t) => 
   const made = await run(['stop', 'ocf:app*']);
   t.match(made, {
     exitCode: 0,
-    stdout: /^3 resources: ocf:app1, ocf:app2, ocf:app10\nthis would happen:.*stopping ocf:app10\n$/s,
+    stdout: /^3 resources: ocf:app1, ocf:app2, ocf:app10\n.*would be interrupted:.*stopping ocf:app10\n$/s,
     stderr: 'Stop these 3 resources? [y/N] ',
   });
   t.notMatch(made.stdout, /dry run/);

@@ -3,6 +3,7 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
+import { packageVersion, versionHeader } from '../../../src/api/version.js';
 import { output } from '../../../src/cli/kit/output.js';
 import { withDelayWarnings } from '../../../src/cli/nodes/shutdown-risks.js';
 
@@ -21,6 +22,7 @@ t.test('while a shutdown is prepared, what it waits for is printed once', async 
     { about: 'watchdog', text: 'something else' },
   ];
   const server = createServer(({ url }, response) => {
+    response.setHeader(versionHeader, packageVersion);
     if (url === '/v1/resources') return response.end('{"resources":[{"sid":"vm:1","timeoutMigrateS":1200}]}');
     asked += 1;
     if (asked === 4) end(7);

@@ -4,12 +4,13 @@ import t, { type Test } from 'tap';
 import { diagnose } from '../../../src/cli/doctor/checks.js';
 import { renderFindings } from '../../../src/cli/doctor/render.js';
 import { plain } from '../../../src/cli/kit/output.js';
+import type { HostAccess } from '../../../src/control/changes/planned-change.js';
 import type { SimNodeOptions } from '../../../src/sim/world/options.js';
 import { parseMutes } from '../../../src/status/warnings/mutes.js';
 import { checkingDrivers } from '../../fixtures/configuration.js';
 import { healthy } from '../../fixtures/doctor-facts.js';
 import { ServedCluster } from '../../fixtures/sim/served-cluster.js';
-import { statusOf } from '../../fixtures/sim/simulated-status.js';
+import { controlOf, statusOf } from '../../fixtures/sim/simulated-status.js';
 
 const code = 'quorum-at-risk';
 
@@ -56,7 +57,7 @@ t.test('it mutes what the warning is about now, and status and doctor still coun
 
 t.test('a mute for a time survives export and apply', async (t) => {
   const { cluster, holdfast, stored } = await start(t);
-  t.match(await holdfast('mute', code, 'node1', '--for', '2h'), { exitCode: 0, stderr: /also about node2/ });
+  t.match(await holdfast('mute', code, 'node1', '--for', '2h'), { exitCode: 0, stderr: /still shown for node2/ });
   t.match(await holdfast('mute', 'no-failover-target', 'vm:future'), { exitCode: 0 });
   const before = stored();
   t.ok(Math.abs((parseMutes(before)[0]?.untilMs ?? 0) - Date.now() - 7_200_000) < 120_000);
@@ -73,7 +74,7 @@ t.test('bad input changes nothing', async (t) => {
     [['mute', 'quorum-at-rsk'], 1, /did you mean quorum-at-risk\?/],
     [['mute', 'constructor', '--all'], 1, /no warning with the code/],
     [['unmute', 'nonsense'], 1, /holdfast-warnings\(7\)/],
-    [['mute', 'disarmed'], 1, /no warning disarmed now/],
+    [['mute', 'disarmed'], 1, /no node has the warning disarmed now/],
     [['mute', code, '--for', 'soon'], 2, /not a duration/],
     [['mute', code, '--for', '0h'], 2, /not a duration/],
     [['mute', code, 'node1', '--all'], 2, /--all/],
@@ -86,4 +87,22 @@ t.test('bad input changes nothing', async (t) => {
   cluster.uid = 1_000;
   t.match(await holdfast('mute', code), { exitCode: 6 });
   t.equal(stored(), '');
+});
+
+t.test('without names, a mute covers every node that has the warning now', async (t) => {
+  const hosts: HostAccess = {
+    askHosts: async () => [],
+    tryChannels: async () => [],
+    forward: async () =>
+      cluster.world.nodes.map((node) => ({ node: node.name, answer: controlOf(node).nodeRecords.serve('warnings') })),
+  };
+  const cluster: ServedCluster = await ServedCluster.start(t, [], 1, { hosts });
+  for (const nodeId of [2, 3]) {
+    const watchdog = cluster.world.node(nodeId).agent?.node.cluster?.watchdog ?? {};
+    Object.assign(watchdog, { label: 'UNPROTECTED (unvalidated)' });
+  }
+  t.match(await cluster.holdfast('mute', 'watchdog-unproved'), {
+    stdout: 'muted watchdog-unproved for node2 and node3\n',
+  });
+  t.match(await cluster.holdfast('mute', 'watchdog-unproved', 'node2'), { stderr: /^$/ }, 'node3 is muted already');
 });

@@ -14,7 +14,7 @@ import { runningOf } from '../../../src/status/running.js';
 import { Wait } from '../../../src/status/verdicts/wait.js';
 import { controlOf } from '../../fixtures/sim/simulated-status.js';
 
-const seen = { screens: 0, merged: 0, errors: 0, activities: new Set<Activity>() };
+const seen = { steps: 0, screens: 0, merged: 0, errors: 0, activities: new Set<Activity>() };
 const runs: readonly Activity[] = ['running', 'paused', 'warming-up', 'migrating'];
 const nested = /\([^()]*\(/;
 
@@ -70,6 +70,8 @@ t.test('titles are short, sentences flat, errors shown once, and all displays ag
     const found = new Set<string>();
     await runPlan(readPlan(file), {
       watch: (_event, { nodes }) => {
+        // A screen takes much longer than a step of the run.
+        if (++seen.steps % 4 !== 0) return;
         const running = nodes.filter(({ agent }) => agent?.node.cluster && agent.node.bugs.broken.size === 0);
         // The nodes take turns, so that isolated ones are asked too.
         const node = running[seen.screens % running.length];

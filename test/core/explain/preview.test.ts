@@ -39,7 +39,7 @@ t.test('a VM that its host refuses to migrate is announced as restarted', async 
   t.same(movesOf(preview), ['relocate vm:1 node2 later']);
   t.same(preview.interrupted, ['vm:1']);
   t.same(preview.warnings, [
-    'vm:1 will be restarted on node2 once its migration has failed, because it has a snapshot: delete it',
+    'vm:1 will be restarted on another node once its migration has failed, because it has a snapshot: delete it',
   ]);
 
   const requested = previewOf(world, { type: 'resource-move', sid: 'vm:1', kind: 'migrate', nodeId: 2 });

@@ -256,8 +256,7 @@ t.test('an explanation says what happens to a resource, why, and what comes next
   world.run(add('vm:1'));
   world.settle();
   t.match(sentences(), [
-    'It is running on node1.',
-    /^Reason in log entry \d+: node1, node2 and node3 run the fewest resources, and node1 is first by name/,
+    /^Its last change, in log entry \d+: node1, node2 and node3 run the fewest resources, and node1 is first by name/,
     /^It stays there: /,
   ]);
   world.run(serviceState(world.state, 'vm:1', 'fence', 1));

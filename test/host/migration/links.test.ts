@@ -69,7 +69,7 @@ t.test('a login that keeps failing is reported, retried seldom, and tried at onc
   state.status = 1;
   t.ok((await untilBroken(1)) >= 10, 'one failure is not enough');
   t.match(links.advance()?.broken, [
-    { reason: /libvirt on 127.0.0.1 is unreachable.*denied/, remedy: /install openssh-server/ },
+    { reason: /libvirt on 127.0.0.1 is unreachable/, error: /denied/, remedy: /install openssh-server/ },
   ]);
   t.ok(links.hasFailed('qemu+ssh://127.0.0.1/system'));
   for (; state.nowMs < 600_000; state.nowMs += 2_000) await sleep(links.advance() && 1);
@@ -89,14 +89,14 @@ t.test("QEMU's port is tested if the memory goes there", async (t) => {
   t.not(links.advance()?.port ?? port, port, 'it listens too, on the next free one');
   ofPeer.close();
   await untilBroken(1);
-  t.match(links.advance()?.broken, [{ reason: `port ${port} on 127.0.0.1 is unreachable (ECONNREFUSED)` }]);
+  t.match(links.advance()?.broken, [{ reason: `port ${port} on 127.0.0.1 is unreachable`, error: 'ECONNREFUSED' }]);
 });
 
 t.test('a test on request replaces an old result, whether the link has broken or has been repaired', async (t) => {
   const { state, links } = node(t);
   t.same([await links.testNow(), await links.testNow(), state.logins], [[], [], 1], 'a fresh one is not repeated');
   Object.assign(state, { status: 1, nowMs: 6_000 });
-  t.match(await links.testNow(), [{ reason: /denied/ }]);
+  t.match(await links.testNow(), [{ error: /denied/ }]);
   t.same([links.advance()?.broken.length, state.logins], [1, 3]);
   Object.assign(state, { status: 0, nowMs: 12_000 });
   t.same(await links.testNow(), []);
@@ -105,7 +105,7 @@ t.test('a test on request replaces an old result, whether the link has broken or
 t.test('a login that gets no answer counts as broken until it has succeeded', async (t) => {
   const answered = new AbortController();
   const { links, untilBroken } = node(t, '', () => sleep(60_000, null, answered).catch(() => null));
-  t.match(await links.testNow(), [{ reason: /no answer within/ }]);
+  t.match(await links.testNow(), [{ error: /no answer within/ }]);
   answered.abort();
   await untilBroken(0);
 });

@@ -55,7 +55,7 @@ t.test('a restart that was announced takes place, and the status says when', asy
   await breakLinks();
   t.match(
     await run('maintenance enable node2'),
-    /vm:1 will be restarted on node\d once its migration has failed, because .*ssh fails/,
+    /vm:1 will be restarted on another node once its migration has failed, because .*ssh fails/,
   );
   t.match(
     await statusAfterFailure(),

@@ -17,7 +17,11 @@ function answers(of: Partial<NodeStatus>, more: Partial<StatusReport> = {}) {
   const loss = { node: 'node1', resources, verdict, ...(of.quorumLeft === 'none' && { endsQuorum: true as const }) };
   const doctor = survival({ ...healthy, status: report }, []).find(({ check }) => check === 'node-failure');
   const page = nodeDetails(node(1, of), report).find(({ title }) => title === 'If it fails now');
-  return { verdict, doctor, texts: [doctor?.text, page?.lines[0]?.text, renderLoss(loss, plain).at(-1)] };
+  return {
+    verdict,
+    doctor,
+    texts: [doctor?.text, page?.lines[0]?.text, renderLoss(loss, plain)[0]?.replace(/:$/, '')],
+  };
 }
 
 const byWatchdog = (watchdogMs: number) => ({ failover: { watchdogMs, fenceDeviceMs: null } });
