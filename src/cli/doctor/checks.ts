@@ -402,10 +402,10 @@ function checkLinks(facts: Facts): Line[] {
   const lines: Line[] = [];
   const isolated = (status?.nodes ?? []).filter(({ heardOnDiskOnly }) => heardOnDiskOnly).map(({ name }) => name);
   if (isolated.length > 0) {
-    lines.push(...asWarnings('link-down', problem(`all links to ${list(isolated)} are down`, checkCables), 'problem'));
+    lines.push(...asWarnings('all-links-down', problem(`all links to ${list(isolated)} are down`, checkCables)));
   } else if (status?.cutOff) {
     // Corosync may still list its neighbours, or a node may not write to the disk.
-    lines.push(...asWarnings('link-down', problem(`all links of ${facts.name} are down`, checkCables), 'problem'));
+    lines.push(...asWarnings('all-links-down', problem(`all links of ${facts.name} are down`, checkCables)));
   }
   if (corosyncConf !== null && !isDebianDefault(corosyncConf) && linksOf(facts) < 2) {
     const text = 'corosync has a single link, so one cable or switch failure can isolate a node';
@@ -473,9 +473,7 @@ function checkWatchdog({
   if (protection === 'protected (not by hardware)')
     lines.push(...unloadedDrivers.map(({ module: _, ...found }): Line => ['note', found]));
   if (holder !== null)
-    lines.push(
-      ...asWarnings('watchdog-contended', { text: holder, ...(holderRemedy && { remedy: holderRemedy }) }, 'problem'),
-    );
+    lines.push(...asWarnings('watchdog-held', { text: holder, ...(holderRemedy && { remedy: holderRemedy }) }));
   else
     lines.push(
       ...asWarnings(

@@ -16,9 +16,8 @@ export function asNotes(found: Some): Line[] {
   return [found ?? []].flat().map((each) => ['note', each]);
 }
 
-/** @param level if this case is graver than its row says */
-export function asWarnings(code: WarningCode, found: Some, level = warningTable[code].level): Line[] {
-  return [found ?? []].flat().map((each) => [level, { ...each, code }]);
+export function asWarnings(code: WarningCode, found: Some): Line[] {
+  return [found ?? []].flat().map((each) => [warningTable[code].level, { ...each, code }]);
 }
 
 /** Gives the code to those that are no notes. */

@@ -30,7 +30,7 @@ export function renderListPreview(
 export function previewLines(preview: Preview, paint: Paint): readonly string[] {
   if (preview.unchanged) return ['it is already as requested, so nothing would change'];
   const { moves, interrupted = [], unplaced, staying, warnings } = preview;
-  const quiet = quietChanges(preview).map(({ sid, text }) => `  ${printable(`${sid} ${text}`)}`);
+  const quiet = quietChanges(preview).map(({ sid, text }) => printable(`${sid} ${text}`));
   return [
     ...unplaced.map(({ sid, reason }) => `${paint('bad', 'NO NODE')} for ${printable(sid)}: ${printable(reason)}`),
     ...(moves.length === 0 ? ['no resource would move'] : moveLines(moves, interrupted, paint)),

@@ -4,6 +4,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { counted } from '../../core/text.js';
 import { localTime } from '../../host/os/local-time.js';
 import type { Incident } from '../../incidents/story.js';
+import { shownIncidents } from '../../status/problems/incidents.js';
 import type { StatusReport } from '../../status/report.js';
 import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
 import { ask, printAnswer } from '../kit/answers.js';
@@ -46,10 +47,8 @@ export function renderAcknowledged(count: number, what: string): string[] {
   return [count === 0 ? 'there was nothing to acknowledge' : `acknowledged ${counted(count, what)}`];
 }
 
-const mostUnseen = 3;
-
 export function shownUnseen({ incidents }: Pick<StatusReport, 'incidents'>): StatusReport['incidents'] {
-  return incidents.slice(-mostUnseen);
+  return incidents.slice(-shownIncidents);
 }
 
 /** Returns the newest unacknowledged failures, for the status. */

@@ -50,9 +50,15 @@ export async function mute({ code, names, isForAll, forMs }: MuteRequest, option
     warn(
       `there is no node, resource or fence device "${name}", so that mutes nothing yet: use the full name, such as vm:100`,
     );
+  if (rowOf(code)?.onlyIn === 'health')
+    warn(`this mutes ${code} in 'holdfast health' and 'holdfast doctor', but the status still shows it`);
   const untilMs = forMs === undefined ? undefined : Date.now() + forMs;
   const done = (): string => `muted ${textOf({ code, subject: list(subjects), untilMs: untilMs ?? null })}`;
   return change({ path, body: { code, subjects, untilMs }, done }, options);
+}
+
+function rowOf(code: string): Row | undefined {
+  return isWarningCode(code) ? warningTable[code] : undefined;
 }
 
 interface Occurrence {
@@ -63,8 +69,7 @@ interface Occurrence {
 /** @param isOptional the user has named the subjects, so the checks of `doctor` are not worth their time */
 async function occurrencesOf(code: string, isOptional: boolean, { socket }: CommonOptions): Promise<Occurrence[]> {
   const client = new AgentClient(socket);
-  const row: Row | undefined = isWarningCode(code) ? warningTable[code] : undefined;
-  if (row?.onlyIn === 'doctor') {
+  if (rowOf(code)?.onlyIn === 'doctor') {
     const { findings } = isOptional ? { findings: [] } : await client.get('/v1/doctor', {}, answerMs + 10_000);
     return findings.flatMap((each) =>
       each.code === code ? { subjects: each.nodes, isMuted: each.isMuted === true } : [],

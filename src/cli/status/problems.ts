@@ -8,16 +8,17 @@ const marks = { problem: ['bad', 'PROBLEM'], warning: ['notable', 'WARNING'], no
 
 export function titleLine({ level, title, codes }: ClusterProblem, paint: Paint): string {
   const [tone, mark] = marks[level];
-  return `${paint(tone, mark)} ${printable(title)} ${paint('faint', `[${printable(codes.join(', '))}]`)}`;
+  const label = codes.length === 0 ? '' : ` ${paint('faint', `[${printable(codes.join(', '))}]`)}`;
+  return `${paint(tone, mark)} ${printable(title)}${label}`;
 }
 
-/** Returns the lines of each. Errors with one cause differ only in details, so each problem shows one, and none is repeated. */
+/** Returns the lines of each. No error is repeated. */
 export function problemBlocks(problems: readonly ClusterProblem[], paint: Paint, columns: number): string[][] {
   const shown = new Set<string>();
   return problems.map((problem) => {
     const { details, next, remedies, errors } = problem;
-    const [error] = errors.filter((each) => !shown.has(each));
-    if (error !== undefined) shown.add(error);
+    const fresh = errors.filter((each) => !shown.has(each));
+    for (const error of fresh) shown.add(error);
     const part = (label: string, texts: readonly string[]): string[] =>
       texts.flatMap((text, at) =>
         wrapped(`  ${paint('faint', at === 0 ? label : ' '.repeat(label.length))}`, printable(text), columns),
@@ -27,7 +28,7 @@ export function problemBlocks(problems: readonly ClusterProblem[], paint: Paint,
       ...part('', details),
       ...part('Next:   ', next),
       ...part('Remedy: ', remedies),
-      ...part('Error:  ', error === undefined ? [] : [error]),
+      ...part('Error:  ', fresh),
     ];
   });
 }

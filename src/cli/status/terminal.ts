@@ -6,7 +6,8 @@
 import { counted } from '../../core/text.js';
 import { activities } from '../../status/activity.js';
 import type { ClusterProblem } from '../../status/problems/cluster-problem.js';
-import type { StatusReport } from '../../status/report.js';
+import { otherIncidents } from '../../status/problems/incidents.js';
+import type { ServiceStatus, StatusReport } from '../../status/report.js';
 import { clusterVerdict } from '../../status/verdicts/cluster.js';
 import { drbdLines } from '../drbd/render.js';
 import { widthOf } from '../kit/format.js';
@@ -52,8 +53,13 @@ export function renderOnTerminal(report: StatusReport, paint: Paint, screen: Scr
 /** Shows some of the resources, and the problems that concern them or the whole cluster. */
 export function renderPartOnTerminal(report: StatusReport, paint: Paint, { columns }: Screen): string[] {
   const sids = new Set(report.services.map(({ sid }) => sid));
-  const isRelevant = ({ level, resources }: ClusterProblem): boolean =>
-    resources.length === 0 ? level === 'problem' : resources.some((sid) => sids.has(sid));
+  const isRelevant = ({ level, resources, codes }: ClusterProblem): boolean => {
+    if (resources.length === 0) return level === 'problem';
+    // The failures of other resources would be mistaken for theirs.
+    return codes[0] === 'resource-down'
+      ? resources.every((sid) => sids.has(sid))
+      : resources.some((sid) => sids.has(sid));
+  };
   const part = { ...report, problems: report.problems.filter(isRelevant), drbd: [] };
   const resources = sids.size === 0 ? ['no resource matches'] : resourceLines(part, paint);
   return spaced([...problemBlocks(part.problems, paint, columns), resources]);
@@ -72,20 +78,10 @@ function titlesOf(problems: readonly ClusterProblem[], paint: Paint): Block {
   return titles.length === 0 ? [] : [...titles, paint('faint', "'holdfast status --all' shows these in full")];
 }
 
-/** Leaves out those about the present problems. */
-function otherIncidents({ incidents, problems }: StatusReport): StatusReport['incidents'] {
-  const grave = problems.filter(({ level, codes }) => level === 'problem' || codes.includes('node-offline'));
-  const [nodes, sids] = [grave.map(({ node }) => node), new Set(grave.flatMap(({ resources }) => resources))];
-  return incidents.filter(({ node, resources, endedMs }) => {
-    const isOfNode = node !== null && endedMs === null && nodes.includes(node);
-    return !isOfNode && !resources.some((sid) => sids.has(sid));
-  });
-}
-
 function resourceLines(report: StatusReport, paint: Paint, listed = report.services): Block {
   const { services, problems, cluster, drbd = [] } = report;
   if (services.length === 0) return ["There are no resources yet. 'holdfast add --help' shows how to add one."];
-  const explained = new Set(problems.flatMap(({ resources, codes }) => (codes.some(hasDetail) ? resources : [])));
+  const explained = new Set(problems.flatMap((problem) => explainedBy(problem, listed)));
   const stale = cluster.quorate
     ? []
     : [paint('faint', 'Without quorum, this node only knows where the resources last were.')];
@@ -93,8 +89,16 @@ function resourceLines(report: StatusReport, paint: Paint, listed = report.servi
   return [...resourceTable(listed, explained, paint), ...stale, ...drbdLines(lagging, paint)];
 }
 
-function hasDetail(code: string): boolean {
-  return ['node-offline', 'resource-down', 'resource-blocked', 'resource-unknown', 'resource-crashing'].includes(code);
+/** Returns the resources whose details the problem has. It may have room for only some of them. */
+function explainedBy(
+  { codes, resources, details, errors }: ClusterProblem,
+  listed: StatusReport['services'],
+): readonly string[] {
+  if (codes[0] === 'node-offline' || codes[0] === 'resource-blocked') return resources;
+  const [sids, texts] = [new Set(resources), [...details, ...errors]];
+  const isTold = ({ waitsFor, detail }: ServiceStatus): boolean =>
+    texts.some((text) => text.includes(waitsFor ?? detail ?? '')) || errors.some((error) => detail?.includes(error));
+  return listed.flatMap((each) => (sids.has(each.sid) && isTold(each) ? each.sid : []));
 }
 
 function shortResourceLines(report: StatusReport, paint: Paint): Block {

@@ -98,7 +98,8 @@ function present(resource: ServiceRecord, round: Round): Line[] {
     happening !== null && `${happening}.`,
     isHalted(round.input, resource) && 'It is paused on an I/O error.',
     blocked && `${sentenceOn({ sid: 'It', ...blocked }, round.nameOf(resource.nodeId)).text}.`,
-    blocked?.error !== reason && `Its last change, in log entry ${uid}: ${reason}.`,
+    blocked?.error !== reason &&
+      (state === 'error' ? `The cause: ${reason}.` : `Its last change, in log entry ${uid}: ${reason}.`),
     waiting !== null && (!isMoving(state) || round.held.has(sid)) && `It is waiting because ${waiting}.`,
     lost !== null && lost !== waiting && `It cannot ${state === 'started' ? 'be started' : 'run'} now because ${lost}.`,
     requested !== 'started' && reason !== asRequested(resource) && `The requested state is ${requested}.`,
@@ -156,10 +157,10 @@ function failure({ sid, nodeId, stopFailed }: ServiceRecord, round: Round): stri
     : `${what}. It is left alone until 'holdfast disable ${sid}' clears the error`;
 }
 
-function past({ failedNodeIds, failedMoves }: ServiceRecord, round: Round): Line[] {
+function past({ state, failedNodeIds, failedMoves }: ServiceRecord, round: Round): Line[] {
   const failed = [...new Set(failedNodeIds)].map((nodeId) => round.nameOf(nodeId)).join(', ');
   return [
-    failed !== '' && `It has failed on ${failed}.`,
+    failed !== '' && state !== 'error' && `It has failed on ${failed}.`,
     failedMoves > 0 && `Failed moves since the last successful one: ${failedMoves}.`,
   ];
 }
@@ -186,7 +187,7 @@ function whereNext(resource: ServiceRecord, round: Round, { nodeId, reason }: No
   if (nodeId === null)
     return whyWaiting(resource, round) === reason ? null : `No node can take it now, because ${reason}.`;
   if (nodeId === resource.nodeId && mayRun(state))
-    return reason === resource.reason ? 'It stays there.' : `It stays there: ${reason}.`;
+    return reason === resource.reason ? 'Nothing requires a move.' : `It stays there: ${reason}.`;
   return `The best node for it now is ${round.nameOf(nodeId)}: ${reason}.`;
 }
 

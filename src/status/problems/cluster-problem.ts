@@ -25,11 +25,16 @@ export interface ClusterProblem {
 
 /** A warning, or something that the status shows in another way, before it is merged with those of the same cause. */
 export interface ProblemPart extends Pick<ClusterProblem, 'level' | 'node' | 'resources'> {
+  /** Empty if the table of warnings has no row for it. */
   readonly code: string;
   /** See `titleOf`. Parts with the same code and title are merged, unless it names their nodes. */
   readonly title: string;
   /** It replaces the title of its row. */
   readonly hasOwnTitle?: true;
+  /** It is no consequence of another problem, whatever the table says. */
+  readonly isCause?: boolean;
+  /** It explains no other warning, whatever the table says. */
+  readonly explainsNothing?: boolean;
   readonly detail?: string | undefined;
   readonly next?: Problem['next'] | undefined;
   readonly remedy?: Problem['remedy'] | undefined;

@@ -13,16 +13,21 @@ const maxSentences = 5;
 
 export function merged(parts: readonly ProblemPart[], rows: KnownRows): ClusterProblem[] {
   const templateOf = (part: ProblemPart): string => (!part.hasOwnTitle && rows[part.code]?.title) || part.title;
-  const explainers = parts.filter(({ code }) => rows[code]?.explains !== undefined);
+  const explainers = parts.flatMap((part) => {
+    const codes = part.explainsNothing ? undefined : rows[part.code]?.explains;
+    return codes === undefined ? [] : { part, codes, sids: new Set(part.resources) };
+  });
   const rootOf = (part: ProblemPart): ProblemPart => {
-    const cause = explainers.find((each) => rows[each.code]?.explains?.includes(part.code) && overlap(each, part));
-    return cause === undefined ? part : rootOf(cause);
+    const cause = part.isCause
+      ? undefined
+      : explainers.find((each) => each.codes.includes(part.code) && overlap(each, part));
+    return cause === undefined ? part : rootOf(cause.part);
   };
   const groups = new Map<string, { readonly root: ProblemPart; readonly parts: ProblemPart[] }>();
   for (const part of parts) {
     const root = rootOf(part);
     const template = templateOf(root);
-    const id = [root.code, root.hasOwnTitle && template, template.includes('{node}') && root.node]
+    const id = [root.code, (root.hasOwnTitle || !root.code) && template, template.includes('{node}') && root.node]
       .filter(Boolean)
       .join(' ');
     const group = groups.get(id) ?? { root, parts: [] };
@@ -34,9 +39,13 @@ export function merged(parts: readonly ProblemPart[], rows: KnownRows): ClusterP
 }
 
 /** A part that names nothing is about the whole cluster. */
-function overlap(a: ProblemPart, b: ProblemPart): boolean {
-  if (a.resources.length > 0 && b.resources.length > 0) return b.resources.some((sid) => a.resources.includes(sid));
-  return a.node === null || b.node === null || a.node === b.node;
+function overlap(
+  cause: { readonly part: ProblemPart; readonly sids: ReadonlySet<string> },
+  other: ProblemPart,
+): boolean {
+  const { part, sids } = cause;
+  if (sids.size > 0 && other.resources.length > 0) return other.resources.every((sid) => sids.has(sid));
+  return part.node === null || other.node === null || part.node === other.node;
 }
 
 function problemOf(id: string, template: string, root: ProblemPart, parts: readonly ProblemPart[]): ClusterProblem {
@@ -44,8 +53,8 @@ function problemOf(id: string, template: string, root: ProblemPart, parts: reado
   const ordered = [...causes, ...parts.filter(({ code }) => code !== root.code)];
   const node = causes.every((each) => each.node === root.node) ? root.node : null;
   const resourcesOf = (some: readonly ProblemPart[]): string[] => distinct(some.flatMap(({ resources }) => resources));
-  const texts = (field: 'detail' | 'next' | 'remedy' | 'error'): string[] =>
-    distinct(ordered.flatMap((part) => part[field] || []));
+  const texts = (field: 'detail' | 'next' | 'remedy' | 'error', some = ordered): string[] =>
+    distinct(some.flatMap((part) => part[field] || []));
   const names = [...resourcesOf(parts), ...parts.flatMap((part) => part.node ?? [])];
   const sentences = (all: readonly string[]): string[] =>
     all.slice(0, maxSentences).map((each) => sentence(each, names));
@@ -58,8 +67,9 @@ function problemOf(id: string, template: string, root: ProblemPart, parts: reado
     details: [...sentences(details), ...(more > 0 ? [`There are ${more} more of this kind.`] : [])],
     next: sentences(texts('next')),
     remedies: sentences(texts('remedy')),
-    errors: texts('error').slice(0, maxSentences),
-    codes: distinct(ordered.map(({ code }) => code)),
+    // A consequence has the error of its cause, in other words.
+    errors: texts('error', causes.some(({ error }) => error) ? causes : ordered).slice(0, maxSentences),
+    codes: distinct(ordered.flatMap(({ code }) => code || [])),
     node,
     resources: resourcesOf(ordered),
   };

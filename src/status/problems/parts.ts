@@ -1,17 +1,18 @@
 /** Collects all that is wrong according to a status: its warnings, the absent nodes, and the resources that are down. */
 
 import type { BlockedResource } from '../../core/explain/blocked.js';
-import { aside, causeOf } from '../../core/problem.js';
+import { causeOf } from '../../core/problem.js';
 import { durationText, list, plural } from '../../core/text.js';
 import { conditions } from '../condition.js';
 import { errorInReason } from '../remedies.js';
 import type { NodeStatus, ServiceStatus, StatusReport, Warning } from '../report.js';
 import { isUnderWay, runningOf } from '../running.js';
 import type { ProblemPart } from './cluster-problem.js';
+import { shownIncidents } from './incidents.js';
 import { resourcesAmong } from './title.js';
 
 export function partsOf(status: StatusReport): ProblemPart[] {
-  const incidentIds = status.incidents.map(({ id }): unknown => id);
+  const incidentIds = status.incidents.slice(-shownIncidents).map(({ id }): unknown => id);
   const warnings = status.warnings.filter(({ incidentId }) => !incidentIds.includes(incidentId));
   const isBlocked = ({ code }: Warning): boolean => code === 'resource-blocked';
   const unmuted = new Set(warnings.filter(isBlocked).flatMap(({ subjects }) => subjects));
@@ -34,7 +35,7 @@ export function partsOf(status: StatusReport): ProblemPart[] {
         detail: `${ruleId}: ${reason}`,
         remedy: "see 'holdfast rules list'",
       };
-      return { code: 'rule-dropped', level: 'warning', node: null, resources: [], ...words };
+      return { code: '', level: 'warning', node: null, resources: [], ...words };
     }),
   ];
 }
@@ -77,11 +78,21 @@ function absenceOf(node: NodeStatus, status: StatusReport): ProblemPart[] {
     hasOwnTitle: true,
     node: name,
     resources: held.map(({ sid }) => sid),
-    detail: (held.length === 0 && incident?.outcome) || (isSilent ? heard : undefined),
+    detail: [
+      condition === 'fenced' && 'it is known to run nothing',
+      (held.length === 0 && incident?.outcome) || (isSilent && heard),
+    ]
+      .filter(Boolean)
+      .join('; '),
     next: condition === 'isolated' ? undefined : failoverOf(node, held, status),
-    remedy: isSilent ? 'power it on, or check its network, corosync and agent' : undefined,
+    remedy: isSilent ? remedyFor(node, held) : undefined,
   };
   return [part];
+}
+
+function remedyFor({ name, unprotected }: NodeStatus, held: readonly ServiceStatus[]): string {
+  if (!unprotected || held.length === 0) return 'power it on, or check its network, corosync and agent';
+  return `start its agent, or check that it is powered off, then run 'holdfast confirm-off ${name}'`;
 }
 
 /** It promises no start, because there may be no node for that. */
@@ -95,7 +106,7 @@ function failoverOf(node: NodeStatus, held: readonly ServiceStatus[], status: St
     return `${who} cannot start on another node${why === undefined ? ' yet' : `, because ${why}`}`;
   }
   const hasDevice = node.failover?.fenceDeviceMs != null;
-  return `it is fenced in ${durationText(node.takeoverInMs)}${hasDevice ? ' at the latest' : ''}. ${then}`;
+  return `it will be fenced in ${durationText(node.takeoverInMs)}${hasDevice ? ' at the latest' : ''}. ${then}`;
 }
 
 // ---- resources ----
@@ -105,40 +116,46 @@ function outagesOf(status: StatusReport, awaited: ReadonlySet<string>): ProblemP
   const missing = runningOf(status).missing.filter((each) => !isUnderWay(each, status) && !awaited.has(each.sid));
   // One that should not run is in error if it cannot be stopped.
   const down = new Set([...missing, ...status.services.filter(({ activity }) => activity === 'failed')]);
-  return groupedBy([...down], ({ activity, detail }) => `${activity} ${detail}`).map(([first, all]) => {
+  // A warning may explain the outage of only some of those that have the same symptom.
+  const warningOf = new Map(status.warnings.flatMap(({ subjects }, at) => subjects.map((sid) => [sid, at] as const)));
+  const isFailed = ({ activity }: ServiceStatus): boolean => activity === 'failed';
+  const groups = groupedBy([...down], (each) => `${isFailed(each) || warningOf.get(each.sid)} ${each.detail}`);
+  const failures = groups.filter(([first]) => isFailed(first));
+  const isRetried = status.options.retryErrors && status.disarm === null;
+  return groups.map(([first, all]): ProblemPart => {
     const resources = all.map(({ sid }) => sid);
-    const isFailed = first.activity === 'failed';
-    const why = first.waitsFor ?? first.detail ?? undefined;
+    const why = first.waitsFor ?? first.detail ?? '';
+    const part = { code: 'resource-down', level: 'problem', hasOwnTitle: true, node: null, resources } as const;
+    if (!isFailed(first)) {
+      const remedy = `run 'holdfast explain ${groups.length - failures.length > 1 ? 'RESOURCE' : first.sid}'`;
+      return { ...part, title: '{resources} cannot run now', detail: why && `${list(resources)}: ${why}`, remedy };
+    }
+    const name = failures.length + all.length > 2 ? 'RESOURCE' : first.sid;
     return {
-      code: 'resource-down',
-      level: 'problem',
-      title: isFailed ? '{resources} failed' : '{resources} cannot run now',
-      hasOwnTitle: true,
-      node: null,
-      resources,
-      ...(isFailed ? { error: why } : { detail: why && `${list(resources)}: ${why}` }),
-      remedy: `run 'holdfast explain ${down.size === 1 ? first.sid : 'RESOURCE'}'`,
+      ...part,
+      title: '{resources} failed',
+      isCause: true,
+      next: isRetried
+        ? 'Holdfast tries again by itself, at growing intervals'
+        : 'Holdfast does not try again by itself',
+      remedy: `fix the cause, then run 'holdfast retry ${name}'`,
+      error: failures.length === 1 ? why : `${list(resources)}: ${why}`,
     };
   });
 }
 
 function blockadeOf(node: string, staying: readonly BlockedResource[]): ProblemPart[] {
-  const reasonOf = ({ reason, error }: BlockedResource): string =>
-    error === undefined ? reason : reason.replace(aside(error), '');
   const part = { code: 'resource-blocked', level: 'warning', title: '{resources} cannot leave {node}', node } as const;
-  const groups = groupedBy(staying, reasonOf);
-  return groups.map(([first, all]) => {
+  const failed = staying.filter(({ error }) => error !== undefined);
+  const groups = groupedBy(staying, ({ reason, error }) => (error === undefined ? reason : errorInReason(error)));
+  return groups.map(([{ reason, error, remedy, shortcut }, all]) => {
     const resources = all.map(({ sid }) => sid);
-    const { error, remedy, shortcut } = first;
-    const why = error === undefined ? first.reason : `the last ${plural(all.length, 'move has', 'moves have')} failed`;
-    return {
-      ...part,
-      resources,
-      detail: groups.length === 1 ? why : `${list(resources)}: ${why}`,
-      next: retryOf(all),
-      remedy: remedy ?? (shortcut && `wait, or ${shortcut}`),
-      error: error && errorInReason(error),
-    };
+    const named = (text: string): string => (groups.length === 1 ? text : `${list(resources)}: ${text}`);
+    const advice = { ...part, resources, remedy: remedy ?? (shortcut && `wait, or ${shortcut}`) };
+    // A broken link is no reason why a rule keeps a resource.
+    if (error === undefined) return { ...advice, detail: named(reason), explainsNothing: true };
+    const detail = `the last ${plural(failed.length, 'move has', 'moves have')} failed`;
+    return { ...advice, detail, next: retryOf(failed), error: named(errorInReason(error)) };
   });
 }
 

@@ -1,6 +1,7 @@
 /** Sums up the status in one line. Every display uses this. */
 
 import { counted, list, plural } from '../../core/text.js';
+import { conditions } from '../condition.js';
 import type { StatusReport, Warning } from '../report.js';
 import { isUnderWay, isUp, runningOf } from '../running.js';
 
@@ -17,7 +18,9 @@ export function clusterVerdict(report: StatusReport): ClusterVerdict {
   const count = (level: Warning['level']): number => others.filter((each) => each.level === level).length;
   const some = (number: number, one: string, many?: string): string[] =>
     number > 0 ? [counted(number, one, many)] : [];
-  const absent = nodes.flatMap((node) => (isUp(node) || node.state === 'gone' ? [] : node.name));
+  const absent = nodes.flatMap((node) =>
+    (isUp(node) && conditions[node.condition].bearing !== 'bad') || node.state === 'gone' ? [] : node.name,
+  );
   const open = [
     ...(absent.length === 0 ? [] : [`${list(absent)} ${plural(absent.length, 'is', 'are')} not online`]),
     ...some(count('problem'), 'problem'),

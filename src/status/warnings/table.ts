@@ -161,6 +161,8 @@ export const warningTable = {
   'agent-not-enabled': { about: 'agent', level: 'warning', title: 'Nothing starts the agent at boot', ...inDoctor },
   'corosync-conf-invalid': { about: 'corosync', level: 'problem', title: 'corosync.conf cannot be used', ...inDoctor },
   'watchdog-contended': { about: 'watchdog', level: 'warning', title: 'Another program wants the watchdog', ...inDoctor },
+  'watchdog-held': { about: 'watchdog', level: 'problem', title: 'Another program holds the watchdog', ...inDoctor },
+  'all-links-down': { about: 'links', level: 'problem', title: 'All links of a node are down', ...inDoctor },
   'sleep-allowed': { about: 'watchdog', level: 'warning', title: '{node} may be suspended', ...inDoctor },
   'single-link': { about: 'links', level: 'warning', title: 'Corosync has a single link', ...inDoctor },
   'link-down': { about: 'links', level: 'warning', title: 'A link of corosync is down', ...inDoctor },

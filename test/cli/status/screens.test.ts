@@ -52,7 +52,7 @@ t.test('a lost node is one problem, with its resources and the time of their fai
     codes: ['node-offline', 'quorum-at-risk'],
     resources: ['vm:db', 'vm:mail'],
   });
-  t.match(problem?.next, [/^It is fenced in 4\d s. Only then can vm:db and vm:mail start on another node\.$/]);
+  t.match(problem?.next, [/^It will be fenced in 4\d s. Only then can vm:db and vm:mail start on another node\.$/]);
   const { stderr } = await cluster.holdfast('stop', 'vm:db', '--wait');
   t.match(stderr, /vm:db may or may not be running on node2/);
   t.notMatch(stderr, /still running/);

@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { plain } from '../../../src/cli/kit/output.js';
-import { renderOnTerminal } from '../../../src/cli/status/terminal.js';
+import { renderOnTerminal, renderPartOnTerminal } from '../../../src/cli/status/terminal.js';
 import type { OlderStatus } from '../../../src/status/interpretation.js';
 import type { ServiceStatus, Warning } from '../../../src/status/report.js';
 import { noCluster } from '../../../src/status/warnings/quorum.js';
@@ -97,4 +97,30 @@ t.test('a host that is in no cluster shows only the next step', async (t) => {
   const screen = screenOf({ ...status, services: [], warnings });
   t.match(screen, /^PROBLEM This host is not in a cluster .*'holdfast cluster create NAME'/s);
   t.notMatch(screen, /node1|quorum|armed/);
+});
+
+t.test('each resource is shown with its own error, and under its own cause', async (t) => {
+  const details = ['disk missing', 'bridge missing'];
+  const two = cluster(3, (at) => (at < 2 ? { ...failed, detail: details[at] ?? '' } : {}));
+  const crashing = { ...warning('warning', 0, 'resource-crashing'), subjects: ['vm:0'] };
+  t.match(
+    screenOf({ ...two, warnings: [crashing] }),
+    /vm:0 and vm:1 failed .*vm:0: disk missing\n +vm:1: bridge missing/s,
+  );
+  const report = summedUp(two);
+  const part = renderPartOnTerminal({ ...report, services: report.services.slice(1, 2) }, plain, {
+    rows: 24,
+    columns: 80,
+  });
+  t.match(part.join('\n'), /vm:1 +in error +node2 +bridge missing/);
+  t.notMatch(part.join('\n'), /disk missing/);
+  const waiting = cluster(3, (at) => (at < 2 ? { state: 'recovery', running: false, detail: 'no node' } : {}));
+  const drbd = { ...warning('problem', 0, 'drbd-down'), subjects: ['vm:0'] };
+  const titles = summedUp({ ...waiting, warnings: [drbd] }).problems.map(({ title }) => title);
+  t.same(titles, ['DRBD cannot provide the data of vm:0', 'vm:1 cannot run now']);
+});
+
+t.test('a problem hides no earlier incident of its resources', async (t) => {
+  const incidents = [{ id: '1', beganMs: 0, endedMs: 1, title: 'node3 was reset', outcome: null, resources: ['vm:0'] }];
+  t.match(screenOf({ ...cluster(3, (at) => (at === 0 ? failed : {})), incidents }), /INCIDENT: .* node3 was reset/);
 });

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Problem } from '../../../../core/problem.js';
-import { prefixed, problem } from '../../../../core/problem.js';
+import { aside, prefixed, problem } from '../../../../core/problem.js';
 import { list } from '../../../../core/text.js';
 import { clusterUri, isPlainUri, rootUri, uriFor } from '../../../migration/routes.js';
 import { trustDirectory } from '../../../migration/trust.js';
@@ -113,6 +113,6 @@ async function askHost(node: string, uri: string, run: CommandRunner): Promise<H
   }
   const why = end.failure ?? 'its answer is not understood';
   const remedy = `run "virsh --connect '${uri}' hostname" as root, and fix what it reports`;
-  const what = `VMs cannot be live-migrated to ${node}, because its libvirt is unreachable (${why})`;
+  const what = `VMs cannot be live-migrated to ${node}, because its libvirt is unreachable${aside(why)}`;
   return { node, failure: problem(what, remedy) };
 }
