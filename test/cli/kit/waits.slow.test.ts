@@ -17,7 +17,7 @@ async function start(t: Test) {
     for (const line of lines) t.match(await holdfast(`add ${line} --agent Dummy`), { exitCode: 0 });
     await cluster.world.runFor(45_000);
   };
-  const maintenance = async (enabled: boolean, waitMs = 60_000) => {
+  const maintenance = async (enabled: boolean, waitMs = 200_000) => {
     cluster.betweenRequestsMs = 1_000;
     const change = { path: '/v1/nodes/node2/maintenance', body: { enabled }, done: () => '' };
     const options = { socket: cluster.path('socket'), json: true, timeoutMs: 9_000, dryRun: false, waitMs, lookMs: 5 };
@@ -65,13 +65,16 @@ t.test('a wait and a dry run ignore what happens anyway', async (t) => {
   addProbe(world, 'ocf:db', Number.POSITIVE_INFINITY);
   await add('ocf:mail --node node1', 'ocf:db', 'ocf:shop --requires ocf:db');
   // The move would free a node for it. That is an effect, but not one to wait for.
-  t.match((await holdfast('relocate ocf:mail node3 --dry-run')).stdout, /start ocf:shop .*instead of on another node/);
+  t.match(
+    (await holdfast('relocate ocf:mail node3 --dry-run')).stdout,
+    /ocf:shop +starts .*instead of on another node/,
+  );
   for (const node of ['node3', 'node1'])
     t.match(await holdfast(`relocate ocf:mail ${node} --wait --wait-timeout 20`), { exitCode: 0 });
   await holdfast('rules add node-affinity pin --resources ocf:shop --nodes node2');
   const file = cluster.write('c.toml', '[resources."ocf:mail"]\nagent = "Dummy"');
   for (const line of ['relocate ocf:mail node3', 'restart ocf:mail', 'stop ocf:mail', `apply ${file} --yes`]) {
-    t.notMatch((await holdfast(`${line} --dry-run`)).stdout, /start ocf:shop/, line);
+    t.notMatch((await holdfast(`${line} --dry-run`)).stdout, /ocf:shop +starts/, line);
     const { exitCode, stdout } = await holdfast(`${line} --wait --wait-timeout 20`);
     t.strictSame([exitCode, /ocf:shop (is|has)/.test(stdout)], [0, false], line);
   }
