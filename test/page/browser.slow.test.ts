@@ -74,7 +74,7 @@ t.test('VMs, rules, groups and maintenance, and a recording that replays the sam
   await confirmChange(page, 'Add rule');
   // They are on the same node, so one has to move.
   const question = page.getByRole('dialog', { name: 'Add the rule apart?' });
-  t.match((await question.textContent()) ?? '', /vm:10[17] migrates from node1 to node\d/);
+  t.match((await question.textContent()) ?? '', /vm:10[17] migrates live from node1 to node\d/);
   await confirmChange(page, 'Add rule');
   await button(page, 'Edit the rule apart').waitFor();
   await editor.waitFor({ state: 'detached' });
@@ -85,7 +85,7 @@ t.test('VMs, rules, groups and maintenance, and a recording that replays the sam
     .click();
   await button(page, 'Start maintenance').click();
   await page.getByText('What happens, in this order').waitFor();
-  t.match((await page.getByRole('dialog').textContent()) ?? '', /vm:10\d migrates from node1 to node\d/);
+  t.match((await page.getByRole('dialog').textContent()) ?? '', /vm:10\d migrates live from node1 to node\d/);
   await confirmChange(page, 'Start maintenance');
   await page.getByText('In maintenance').first().waitFor();
   await node(page, 'node1').getByText('Safe to reboot').waitFor();
