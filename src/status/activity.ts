@@ -1,30 +1,8 @@
-/** Decides what a resource is doing, and has the words for that. No display looks at its state and flags for this. */
+/** Decides what a resource is doing, and describes that. No display looks at its state and flags for this. */
 
 import type { ServiceFacts, ServiceStatus, StatusFacts } from './report.js';
 import { isCertain, isShutDownOnPurpose } from './running.js';
-
-/** `settled`: it needs no attention. `passing`: it ends by itself. */
-export type Bearing = 'good' | 'settled' | 'passing' | 'bad';
-
-/** From the gravest to the one that needs no attention. */
-export const activities = {
-  failed: { words: 'in error', bearing: 'bad' },
-  unknown: { words: 'unknown', bearing: 'bad' },
-  waiting: { words: 'waiting to start', bearing: 'bad' },
-  restarting: { words: 'restarting', bearing: 'bad' },
-  frozen: { words: 'frozen', bearing: 'passing' },
-  paused: { words: 'paused', bearing: 'passing' },
-  starting: { words: 'starting', bearing: 'passing' },
-  'warming-up': { words: 'not ready yet', bearing: 'passing' },
-  stopping: { words: 'stopping', bearing: 'passing' },
-  relocating: { words: 'relocating', bearing: 'passing' },
-  migrating: { words: 'migrating', bearing: 'passing' },
-  running: { words: 'running', bearing: 'good' },
-  stopped: { words: 'stopped', bearing: 'settled' },
-  unmanaged: { words: 'unmanaged', bearing: 'settled' },
-} as const satisfies Readonly<Record<string, { readonly words: string; readonly bearing: Bearing }>>;
-
-export type Activity = keyof typeof activities;
+import { type Activity, activities } from './states.js';
 
 export function activityOf(service: ServiceFacts, status: StatusFacts): Activity {
   // The resource may have failed over since this node lost its quorum.

@@ -1,23 +1,8 @@
-/** Decides what condition a node is in, and has the words for that. */
+/** Decides what condition a node is in. */
 
-import type { Bearing } from './activity.js';
 import type { NodeFacts, StatusFacts } from './report.js';
 import { isUp } from './running.js';
-
-export const conditions = {
-  online: { words: 'online', bearing: 'good' },
-  draining: { words: 'entering maintenance', bearing: 'passing' },
-  maintenance: { words: 'in maintenance', bearing: 'passing' },
-  'shutting-down': { words: 'shutting down', bearing: 'passing' },
-  joining: { words: 'joining', bearing: 'passing' },
-  offline: { words: 'offline', bearing: 'passing' },
-  isolated: { words: 'isolated', bearing: 'bad' },
-  unreachable: { words: 'unreachable', bearing: 'bad' },
-  fenced: { words: 'fenced', bearing: 'bad' },
-  removed: { words: 'removed', bearing: 'settled' },
-} as const satisfies Readonly<Record<string, { readonly words: string; readonly bearing: Bearing }>>;
-
-export type Condition = keyof typeof conditions;
+import type { Condition } from './states.js';
 
 export function conditionOf(node: NodeFacts, { local, cutOff }: StatusFacts): Condition {
   const { state, mode } = node;

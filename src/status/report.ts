@@ -16,11 +16,10 @@ import type { ServiceState } from '../core/state/service-states.js';
 import type { ClusterOptions, RequestedState } from '../core/state/settings.js';
 import type { Incident } from '../incidents/story.js';
 import type { KeeperState, Protection, SecondaryWatchdog } from '../ports/watchdog.js';
-import type { Activity } from './activity.js';
-import type { Condition } from './condition.js';
 import type { DrbdStatus } from './drbd.js';
 import type { EventCounts } from './event-counts.js';
 import type { ClusterProblem } from './problems/cluster-problem.js';
+import type { Activity, Condition } from './states.js';
 
 export interface NodeStatus {
   readonly nodeId: number;

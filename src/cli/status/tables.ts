@@ -1,10 +1,10 @@
 /** The tables of nodes and resources in the status on a terminal. */
 
 import { counted } from '../../core/text.js';
-import { activities, activityText, type Bearing, placeOf } from '../../status/activity.js';
-import { conditions } from '../../status/condition.js';
+import { activityText, placeOf } from '../../status/activity.js';
 import { meaningOf } from '../../status/protection.js';
 import type { NodeStatus, ServiceStatus, StatusReport } from '../../status/report.js';
+import { activities, type Bearing, conditions } from '../../status/states.js';
 import { ifNodeFails, outlookOf } from '../../status/verdicts/failure.js';
 import { maySwitchOff } from '../../status/verdicts/power-off.js';
 import { table } from '../kit/format.js';

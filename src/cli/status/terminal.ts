@@ -4,10 +4,10 @@
  */
 
 import { counted } from '../../core/text.js';
-import { activities } from '../../status/activity.js';
 import type { ClusterProblem } from '../../status/problems/cluster-problem.js';
 import { otherIncidents } from '../../status/problems/incidents.js';
 import type { ServiceStatus, StatusReport } from '../../status/report.js';
+import { activities } from '../../status/states.js';
 import { clusterVerdict } from '../../status/verdicts/cluster.js';
 import { drbdLines } from '../drbd/render.js';
 import { widthOf } from '../kit/format.js';

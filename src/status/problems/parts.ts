@@ -3,10 +3,10 @@
 import type { BlockedResource } from '../../core/explain/blocked.js';
 import { causeOf } from '../../core/problem.js';
 import { durationText, list, plural } from '../../core/text.js';
-import { conditions } from '../condition.js';
 import { errorInReason } from '../remedies.js';
 import type { NodeStatus, ServiceStatus, StatusReport, Warning } from '../report.js';
 import { isUnderWay, runningOf } from '../running.js';
+import { conditions } from '../states.js';
 import type { ProblemPart } from './cluster-problem.js';
 import { shownIncidents } from './incidents.js';
 import { resourcesAmong } from './title.js';

@@ -1,9 +1,9 @@
 /** Sums up the status in one line. Every display uses this. */
 
 import { counted, list, plural } from '../../core/text.js';
-import { conditions } from '../condition.js';
 import type { StatusReport, Warning } from '../report.js';
 import { isUnderWay, isUp, runningOf } from '../running.js';
+import { conditions } from '../states.js';
 
 export interface ClusterVerdict {
   readonly mark: 'OK' | 'ATTENTION' | 'PROBLEM' | 'UNKNOWN';

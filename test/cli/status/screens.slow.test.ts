@@ -8,9 +8,10 @@ import { renderTasks } from '../../../src/cli/status/tasks.js';
 import { renderOnTerminal } from '../../../src/cli/status/terminal.js';
 import { runPlan } from '../../../src/sim/fuzz/run.js';
 import type { SimNode } from '../../../src/sim/world/node.js';
-import { type Activity, activities, activityClause, activityText } from '../../../src/status/activity.js';
+import { activityClause, activityText } from '../../../src/status/activity.js';
 import type { StatusReport } from '../../../src/status/report.js';
 import { runningOf } from '../../../src/status/running.js';
+import { type Activity, activities } from '../../../src/status/states.js';
 import { Wait } from '../../../src/status/verdicts/wait.js';
 import { controlOf } from '../../fixtures/sim/simulated-status.js';
 
