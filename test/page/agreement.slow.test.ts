@@ -1,10 +1,10 @@
 /** Over random runs, the page never contradicts `holdfast status` of the same node. */
 
 import t from 'tap';
+import { isOn } from '../../src/page/history.js';
 import { liveView } from '../../src/page/live.js';
 import { rebootAdvice } from '../../src/page/text/power-off.js';
 import { stateText } from '../../src/page/text/resources.js';
-import { isOn } from '../../src/page/view.js';
 import { runPlan } from '../../src/sim/fuzz/run.js';
 import { swarmPlan } from '../../src/sim/fuzz/swarm.js';
 import type { StatusReport } from '../../src/status/report.js';

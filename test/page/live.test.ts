@@ -1,10 +1,10 @@
 /** The page's view of a live cluster, from what one agent knows. */
 
 import t from 'tap';
+import type { Silence } from '../../src/page/history.js';
 import { liveView, type Outage, withOutagesOf } from '../../src/page/live.js';
 import { lifeOf } from '../../src/page/text/node-events.js';
 import { timeText } from '../../src/page/text/times.js';
-import type { Silence } from '../../src/page/view.js';
 import type { OlderStatus } from '../../src/status/interpretation.js';
 import type {
   AgentEvent,

@@ -5,9 +5,9 @@ import type { ManagerInput } from '../../core/manager/input.js';
 import type { Command } from '../../core/state/cluster-state.js';
 import type { SimNode } from '../../sim/world/node.js';
 import type { World } from '../../sim/world/world.js';
+import type { Mark, Phase, PowerPhase } from '../history.js';
 import { shot } from '../text/fence-devices.js';
 import { label } from '../text/labels.js';
-import type { Mark, Phase, PowerPhase } from '../view.js';
 
 export class PowerFencing {
   marks: readonly Mark[] = [];

@@ -3,7 +3,7 @@
 import type { ListPreview } from '../../control/changes/change-planner.js';
 import type { Mutation } from '../../control/changes/table.js';
 import type { Fault } from '../../sim/faults.js';
-import type { Subject, View } from '../view.js';
+import type { Subject, View } from '../history.js';
 
 export const firstCluster = { nodes: 3, machines: 6 } as const;
 

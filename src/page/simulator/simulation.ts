@@ -12,7 +12,7 @@ import type { Command } from '../../core/state/cluster-state.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
 import type { Fault } from '../../sim/faults.js';
 import { cutAt, longestMs, RecordedRun, type Recording } from '../../sim/recording.js';
-import type { LogEntry, Subject, View } from '../view.js';
+import type { LogEntry, Subject, View } from '../history.js';
 import { bestInformed, SimulatedAnswers } from './answers.js';
 import { pollIntervalMs, Watch } from './watch.js';
 

@@ -16,12 +16,12 @@ import type { World } from '../../sim/world/world.js';
 import { isolationOf } from '../../status/isolation.js';
 import type { IsolationStatus, StatusReport } from '../../status/report.js';
 import { type Answers, accountOf, nodeAccount, servicesOf } from '../account.js';
+import type { Account, LogEntry, NodeView, OpenSpan, Phase, ServiceView, Start, View } from '../history.js';
+import { lateMs, mostEntries } from '../history.js';
 import { shot } from '../text/fence-devices.js';
 import { label } from '../text/labels.js';
 import { isolationStates, withdrawn } from '../text/outage.js';
 import { fenced, storyOf } from '../text/story.js';
-import type { Account, LogEntry, NodeView, OpenSpan, Phase, ServiceView, Start, View } from '../view.js';
-import { lateMs, mostEntries } from '../view.js';
 import { deedOf } from './actions.js';
 import { isHeard, PowerFencing, powerPhaseOf } from './fence-devices.js';
 

@@ -4,7 +4,7 @@ import * as z from 'zod';
 import type { Mutation } from '../../control/changes/table.js';
 import { HoldfastError } from '../../core/errors.js';
 import { newRecording, parseRecording, type Recording } from '../../sim/recording.js';
-import type { Subject } from '../view.js';
+import type { Subject } from '../history.js';
 import { done, type FromSimulator, firstCluster, type Reply, type Speed, type ToSimulator } from './messages.js';
 import { retryInTwoSteps } from './retry.js';
 import { Simulation } from './simulation.js';

@@ -1,6 +1,6 @@
 /** Words for what fence devices do to a node. */
 
-import type { NodeView } from '../view.js';
+import type { NodeView } from '../history.js';
 import { label } from './labels.js';
 
 /** The cause on the timeline when a fence device has proved that a lost node is off. */

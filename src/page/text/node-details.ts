@@ -10,7 +10,7 @@ import type {
   StatusReport,
 } from '../../status/report.js';
 import { ifNodeFails } from '../../status/verdicts/failure.js';
-import type { NodeDetail } from '../view.js';
+import type { NodeDetail } from '../history.js';
 
 type Line = NodeDetail['lines'][number];
 

@@ -1,9 +1,9 @@
 /** Lists a node's past and upcoming events, for the timeline and for the steps of a failover. */
 
-import type { NodeView, View } from '../view.js';
+import type { History, NodeView } from '../history.js';
 import { isBeingPowerFenced } from './fence-devices.js';
+import { label } from './labels.js';
 import { endOf } from './outage.js';
-import { fenced } from './story.js';
 
 export interface LifeEvent {
   readonly atMs: number;
@@ -13,7 +13,7 @@ export interface LifeEvent {
 }
 
 /** Returns the events in order. */
-export function lifeOf(node: NodeView, { spans, marks, nowMs }: View): LifeEvent[] {
+export function lifeOf(node: NodeView, { spans, marks, nowMs }: History): LifeEvent[] {
   const { nodeId, phase, takeoverInMs } = node;
   const isOwn = (each: { readonly nodeId: number }): boolean => each.nodeId === nodeId;
   const past = [
@@ -27,6 +27,6 @@ export function lifeOf(node: NodeView, { spans, marks, nowMs }: View): LifeEvent
   return [
     ...past,
     ...(phase === 'ending' ? [{ atMs: nowMs + end.inMs, text: end.text, isAhead: true }] : []),
-    ...(takeoverInMs === null ? [] : [{ atMs: nowMs + takeoverInMs, text: fenced, isAhead: true }]),
+    ...(takeoverInMs === null ? [] : [{ atMs: nowMs + takeoverInMs, text: label('fenced'), isAhead: true }]),
   ];
 }

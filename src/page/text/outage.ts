@@ -2,7 +2,7 @@
 
 import { list, plural } from '../../core/text.js';
 import type { IsolationStatus } from '../../status/report.js';
-import type { NodeView, Story } from '../view.js';
+import type { NodeView, Story } from '../history.js';
 import { label } from './labels.js';
 import { seconds } from './times.js';
 

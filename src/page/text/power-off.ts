@@ -1,7 +1,7 @@
 /** Says in a few words whether a node in maintenance may be rebooted. */
 
 import { list, plural } from '../../core/text.js';
-import type { NodeView } from '../view.js';
+import type { NodeView } from '../history.js';
 
 export interface RebootAdvice {
   readonly tone: 'good' | 'notable' | 'bad';

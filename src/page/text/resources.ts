@@ -1,7 +1,7 @@
 /** Summarizes the state of a resource in a word or two, and searches among thousands of them. */
 
 import { compareText } from '../../core/names.js';
-import type { ServiceView } from '../view.js';
+import type { ServiceView } from '../history.js';
 
 /** From the most serious to the one that needs no attention. */
 export const kinds = {

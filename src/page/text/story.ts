@@ -3,7 +3,7 @@
 import { capitalized, counted, durationText, list, plural } from '../../core/text.js';
 import type { LossReport, StatusReport } from '../../status/report.js';
 import { runningText } from '../../status/verdicts/cluster.js';
-import type { Account, NodeView, Offer, ServiceView, Silence, Span, Start, Story } from '../view.js';
+import type { Account, NodeView, Offer, ServiceView, Silence, Span, Start, Story } from '../history.js';
 import { isBeingPowerFenced, shot } from './fence-devices.js';
 import { label } from './labels.js';
 import { aboutIsolation, aboutOutage, withdrawn } from './outage.js';

@@ -1,13 +1,15 @@
 /** The forms in which the page shows times and durations. */
 
-import type { View } from '../view.js';
-
-/** Returns the local time in a live cluster, with the date unless that is today, and otherwise the time since the cluster began. */
-export function timeText({ isLive }: Pick<View, 'isLive'>, ms: number, today = new Date()): string {
-  if (!isLive) return clock(Math.max(0, ms));
+/** Returns the local time, with the date unless that is today. */
+export function localTimeText(ms: number, today = new Date()): string {
   const at = new Date(ms);
   const time = [at.getHours(), at.getMinutes(), at.getSeconds()].map(two).join(':');
   return dateOf(at) === dateOf(today) ? time : `${dateOf(at)} ${time}`;
+}
+
+/** For a time of a `History`. The simulator shows the time since its cluster began. */
+export function timeText({ isLive }: { readonly isLive: boolean }, ms: number): string {
+  return isLive ? localTimeText(ms) : clock(Math.max(0, ms));
 }
 
 /** Rounded up, because it is a countdown. */

@@ -1,4 +1,4 @@
-/** What the page needs from the place where it is shown: Cockpit, `holdfast ui`, or a file. */
+/** What the page needs from the place where it is shown: Cockpit, `holdfast ui`, or the simulator. */
 
 import type { Reads } from '../../api/answers.js';
 
@@ -12,6 +12,10 @@ export interface Connection {
   readonly howToChange: string;
   /** Null if the other nodes have no page that is always there. */
   readonly links: NodeLinks | null;
+  /** The pause between two polls. */
+  readonly pollMs: number;
+  /** Shows a time of the agent's wall clock. */
+  readonly timeText: (wallMs: number) => string;
 }
 
 export interface NodeLinks {
@@ -19,13 +23,6 @@ export interface NodeLinks {
   pageOf(node: string, local: string | null): string;
   /** Returns the address of a VM's consoles and disks; null if there is none. */
   vmOf(name: string, node: string, local: string | null): string | null;
-}
-
-/** Keeps the selection in the address, so that it survives a reload and can be shared. */
-export interface Address {
-  read(): Readonly<Record<string, string | undefined>>;
-  replace(values: Readonly<Record<string, string>>): void;
-  onChange(listener: () => void): void;
 }
 
 /** @param name replaces the braces in the path */
@@ -40,22 +37,18 @@ export function get<Path extends keyof Reads>(
 }
 
 /** Nothing was changed. After any other error, that is unknown. */
-export class Refusal extends Error {}
+export class Refusal extends Error {
+  readonly code: string;
+
+  constructor(code: string, message: string) {
+    super(message);
+    this.code = code;
+  }
+}
 
 /** Returns the error that the agent or the page's server has sent; null if the answer is none. */
 export function errorIn(answer: unknown): Error | null {
-  const { code, message } = (answer as { readonly error?: Readonly<Record<string, string>> } | null)?.error ?? {};
+  const { code = '', message } = (answer as { readonly error?: Readonly<Record<string, string>> } | null)?.error ?? {};
   if (message === undefined) return null;
-  return code === 'HF_OUTCOME_UNKNOWN' ? new Error(message) : new Refusal(message);
+  return code === 'HF_OUTCOME_UNKNOWN' ? new Error(message) : new Refusal(code, message);
 }
-
-/** The link to a recording of the simulator is in the address too, and stays there. */
-export const hashAddress: Address = {
-  read: () => Object.fromEntries(new URLSearchParams(location.hash.slice(1))),
-  replace: (values) => {
-    const { run } = hashAddress.read();
-    const hash = new URLSearchParams({ ...(run !== undefined && { run }), ...values }).toString();
-    history.replaceState(null, '', hash === '' ? location.pathname : `#${hash}`);
-  },
-  onChange: (listener) => addEventListener('hashchange', listener),
-};

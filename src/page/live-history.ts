@@ -1,17 +1,13 @@
-/** Describes a live cluster for the page, from what one of its agents knows. */
+/** The history of a live cluster, from the status and the events of one of its agents. */
 
-import type { ShownResource } from '../control/control.js';
-import type { Explanation } from '../core/explain/explanation.js';
 import type { Proof } from '../core/fencing/proofs.js';
 import { isProof } from '../core/fencing/proofs.js';
+import { capitalized } from '../core/text.js';
+import { conditions } from '../status/condition.js';
 import type { AgentEvent, IsolationStatus, NodeStatus, StatusReport } from '../status/report.js';
 import { isKept, isUp } from '../status/running.js';
-import { type Answers, accountOf, isExposed, nodeAccount, servicesOf } from './account.js';
-import { markOf, shot } from './text/fence-devices.js';
-import { label } from './text/labels.js';
-import { isolationStates, withdrawn } from './text/outage.js';
-import { fenced, storyOf } from './text/story.js';
 import {
+  type History,
   type LogEntry,
   lateMs,
   type Mark,
@@ -20,22 +16,12 @@ import {
   type OpenSpan,
   type Phase,
   type PowerPhase,
-  type Silence,
   type Span,
   type Start,
-  type View,
-} from './view.js';
-
-/** The answers of an agent. */
-export interface LiveState extends Answers {
-  readonly isAdmin: boolean;
-  /** Oldest first. */
-  readonly events: readonly AgentEvent[];
-  /** The earlier network outages that the page has seen, oldest first. The log has no record of them. */
-  readonly outages?: readonly Outage[];
-  readonly explanation: Explanation | null;
-  readonly configuration: ShownResource | null;
-}
+} from './history.js';
+import { markOf, shot } from './text/fence-devices.js';
+import { label } from './text/labels.js';
+import { withdrawn } from './text/outage.js';
 
 /** A time in which a node had no network, and lived on the heartbeat disk. */
 export interface Outage {
@@ -56,32 +42,11 @@ export function withOutagesOf(status: StatusReport, known: readonly Outage[]): r
   return [...known.filter(isOver), ...present].slice(-mostEntries);
 }
 
-/** @param silence since when there has been no newer state, and why; null if this one is current */
-export function liveView(state: LiveState, silence: Silence | null = null): View {
-  const { status, events, outages = [], explanation, configuration, isAdmin } = state;
-  const { cluster, leader, wallMs: nowMs } = status;
+/** @param events oldest first, as are the outages that the page has seen. The log has no record of those. */
+export function liveHistory(status: StatusReport, events: readonly AgentEvent[], outages: readonly Outage[]): History {
   const nodes = status.nodes.map((node) => nodeView(node, status));
-  const facts = {
-    ...accountOf(state, nowMs),
-    ...historyOf(events, nodes, nowMs, interruptionsOf(status, outages)),
-    ...{ silence, nowMs, leader, nodes },
-    isLive: true,
-    shutdown: status.shutdown,
-    isDisarmed: status.disarm !== null,
-    services: servicesOf(status),
-  };
-  return {
-    ...facts,
-    ...{ isAdmin, explanation, configuration },
-    isShutDown: status.shutdown !== undefined,
-    isProxmox: status.proxmox !== undefined,
-    shared: null,
-    votes: { present: cluster.votes, expected: cluster.expectedVotes },
-    log: events.slice(-mostEntries).map(logEntry),
-    options: status.options,
-    types: status.resourceTypes,
-    story: storyOf(facts),
-  };
+  const past = historyOf(events, nodes, status.wallMs, interruptionsOf(status, outages));
+  return { isLive: true, nowMs: status.wallMs, nodes, ...past, log: events.slice(-mostEntries).map(logEntry) };
 }
 
 // ---- the present ----
@@ -94,22 +59,14 @@ function nodeView(node: NodeStatus, status: StatusReport): NodeView {
   return {
     nodeId,
     name,
-    state: stateOf(node, status),
-    isUnreachable: (node.state === 'unknown' || node.state === 'fence') && isolationOf(node, status) === null,
+    state: capitalized(conditions[node.condition].words),
     phase,
     // Only a node's own agent knows its lease.
     lease: isOwn && held && phase !== 'idle' && phase !== 'proved' ? { leftMs: remainingMs, lengthMs: leaseMs } : null,
     takeoverInMs: phase === 'lost' ? takeoverInMs : null,
-    works: null,
-    pulseDisk: null,
-    bmc: null,
     switching: powerPhaseOf(node, status),
     cutOff: isolationOf(node, status),
-    ...nodeAccount(node, status),
-    isExposed: isExposed(node),
-    ...(node.isSuspended && { isSuspended: true }),
-    hasLeft: false,
-    links: [],
+    resources: node.services,
   };
 }
 
@@ -130,11 +87,6 @@ function isolationOf(node: NodeStatus, status: StatusReport): IsolationStatus | 
   const isLost = node.state === 'unknown' || node.state === 'fence';
   if (!isLost || !node.heardOnDiskOnly || node.services === 0) return null;
   return { kind: isKept(node, status) ? 'kept' : 'stopping', ms: null };
-}
-
-/** Returns the nodes whose resources wait for a failover, or soon will. */
-export function lostNodes(status: StatusReport): string[] {
-  return status.nodes.flatMap((node) => (phaseOf(node, status) === 'lost' ? node.name : []));
 }
 
 function phaseOf(node: NodeStatus, status: StatusReport): Phase {
@@ -167,33 +119,6 @@ function powerPhaseOf(node: NodeStatus, { fenceDevices }: StatusReport): PowerPh
   const fails = used.every(({ level }) => own.some((device) => device.level === level && device.failures.length > 0));
   if (node.power === 'off') return fails && used.length > 0 ? 'fails' : 'off';
   return node.state === 'unknown' && !node.heardOnDiskOnly && !fails ? 'soon' : null;
-}
-
-const states: Readonly<Record<NodeStatus['state'], string>> = {
-  online: 'Online',
-  maintenance: 'In maintenance',
-  unknown: 'Unreachable',
-  released: 'Left the cluster',
-  fence: 'Unreachable',
-  fenced: 'Fenced',
-  gone: 'Removed',
-};
-
-function stateOf(node: NodeStatus, status: StatusReport): string {
-  const { name, state, staying, lastHeardAgoMs } = node;
-  const cutOff = isolationOf(node, status);
-  if (cutOff !== null) return isolationStates[cutOff.kind];
-  if (isSilent(node, status)) {
-    if (node.heardOnDiskOnly) return 'Heard only over the heartbeat disk';
-    return lastHeardAgoMs === null ? 'No heartbeat' : `No heartbeat for ${Math.round(lastHeardAgoMs / 1_000)} s`;
-  }
-  const words = [states[state]];
-  if (node.isWitness) words.push('witness');
-  if (node.power !== null) words.push(`being powered ${node.power}`);
-  if (staying.length > 0) words.push('cannot be evacuated');
-  if (isUp(node) && name === status.leader) words.push('leader');
-  if (isExposed(node)) words.push('UNPROTECTED');
-  return words.join(', ');
 }
 
 // ---- the past ----
@@ -298,7 +223,7 @@ const before: Readonly<Record<string, Span['phase']>> = {
 
 const provedOff = label('provedOff');
 const causes: Readonly<Record<Proof, string>> = {
-  takeover: fenced,
+  takeover: label('fenced'),
   device: shot,
   'found-off': provedOff,
   reboot: provedOff,

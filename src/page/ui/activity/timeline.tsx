@@ -3,12 +3,12 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { counted, list } from '../../../core/text.js';
+import { isOn, type NodeView, type Span, type Start, type View } from '../../history.js';
 import { isBeingPowerFenced } from '../../text/fence-devices.js';
 import { shortLabel } from '../../text/labels.js';
 import { type LifeEvent, lifeOf } from '../../text/node-events.js';
 import { endOf } from '../../text/outage.js';
 import { timeText } from '../../text/times.js';
-import { isOn, type NodeView, type Span, type Start, type View } from '../../view.js';
 import { mostLargeCards } from './node-card.js';
 
 const ranges = [
