@@ -28,8 +28,8 @@ function noticeOf(directory) {
 }
 
 /** Writes dist/licences/NAME.txt, which both the Debian and the npm package ship, and returns its text. */
-export function writeNotices(name, directories) {
-  const text = `${[...new Set(directories.map(noticeOf))].sort().join('\n\n')}\n`;
+export function writeNotices(name, directories, ...others) {
+  const text = `${[...[...new Set(directories.map(noticeOf))].sort(), ...others.map((each) => each.trim())].join('\n\n')}\n`;
   mkdirSync(join(root, 'dist/licences'), { recursive: true });
   writeFileSync(join(root, 'dist/licences', `${name}.txt`), text);
   return text;

@@ -1,7 +1,7 @@
 // Builds the page twice: as one file that needs no server, dist/holdfast-simulator.html, and as a Cockpit package,
 // dist/cockpit.
 import { createHash } from 'node:crypto';
-import { copyFile, mkdir, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { packagesIn, writeNotices } from './notices.mjs';
@@ -24,19 +24,41 @@ async function bundle(entry, options) {
     ...options,
   });
   metafiles.push(metafile);
-  return outputFiles[0].text;
+  return outputFiles;
 }
 
-const worker = await bundle('src/page/simulator/worker.ts', {
+const [worker] = await bundle('src/page/simulator/worker.ts', {
   alias: {
     'node:crypto': file('src/page/shims/crypto.ts'),
     'node:util': file('src/page/shims/util.ts'),
     'node:timers/promises': file('src/page/shims/timers.ts'),
   },
 });
-const jsx = { jsx: 'automatic', jsxImportSource: 'preact' };
-const script = await bundle('src/page/ui/main.tsx', { ...jsx, define: { workerSource: JSON.stringify(worker) } });
-const style = await bundle('src/page/ui/style.css', {});
+
+/** Of the files that PatternFly's base style names, the page needs only the three upright fonts. */
+const onlyFonts = {
+  name: 'only-fonts',
+  setup: ({ onResolve }) =>
+    onResolve({ filter: /\/assets\// }, ({ path }) =>
+      path.endsWith('VF.woff2') ? undefined : { path: 'data:,', external: true },
+    ),
+};
+
+/** @param fonts esbuild's loader for them */
+function bundlePage(entry, fonts, define = {}) {
+  return bundle(entry, {
+    jsx: 'automatic',
+    outfile: file('dist/cockpit/app.js'),
+    assetNames: '[name]',
+    loader: { '.woff2': fonts },
+    plugins: [onlyFonts],
+    define: { 'process.env.NODE_ENV': '"production"', ...define },
+  });
+}
+
+const single = await bundlePage('src/page/ui/main.tsx', 'dataurl', { workerSource: JSON.stringify(worker.text) });
+const [script, style] = ['.js', '.css'].map((ending) => single.find(({ path }) => path.endsWith(ending)).text);
+
 // A script in a page ends at the first `</script`.
 const code = script.replaceAll('</script', '<\\/script');
 // Only this script and this style are allowed, so nothing that gets into the page can run there.
@@ -48,11 +70,16 @@ const policy = [
   'worker-src blob:',
   "connect-src 'self'",
   'img-src data:',
+  'font-src data:',
   "base-uri 'none'",
   "form-action 'none'",
 ].join('; ');
 // The file is often passed on alone, so it carries its own notices.
-const notices = writeNotices('page', packagesIn(...metafiles)).replaceAll('--', '- -');
+const notices = writeNotices(
+  'page',
+  packagesIn(...metafiles),
+  await readFile(file('src/page/notices.txt'), 'utf8'),
+).replaceAll('--', '- -');
 const page = `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -71,9 +98,10 @@ await mkdir(file('dist'), { recursive: true });
 await writeFile(file('dist/holdfast-simulator.html'), page);
 console.log(`dist/holdfast-simulator.html: ${Math.round(Buffer.byteLength(page) / 1_000)} kB`);
 
-// Cockpit allows no inline script or style, and serves the fonts itself.
+// Cockpit allows no inline script, style or font.
+await rm(file('dist/cockpit'), { recursive: true, force: true });
 await mkdir(file('dist/cockpit'), { recursive: true });
-await writeFile(file('dist/cockpit/app.js'), await bundle('src/page/ui/cockpit/main.tsx', jsx));
-await writeFile(file('dist/cockpit/app.css'), await bundle('src/page/ui/cockpit/style.css', { external: ['*.woff2'] }));
+for (const { path, contents } of await bundlePage('src/page/ui/cockpit/main.tsx', 'file'))
+  await writeFile(path, contents);
 for (const name of ['index.html', 'manifest.json'])
   await copyFile(file(`src/page/ui/cockpit/${name}`), file(`dist/cockpit/${name}`));

@@ -14,9 +14,34 @@ export type OptionName = keyof ClusterOptions;
 
 export const optionRows = Object.entries(clusterOptions) as readonly (readonly [OptionName, ClusterOption])[];
 
-export const optionHelp: Readonly<Partial<Record<OptionName, string>>> = Object.fromEntries(
-  optionRows.map(([name, { help }]) => [name, help]),
-);
+export type OptionTopic = 'Fencing' | 'Failures and shutdowns' | 'Placement' | 'Rebalancing' | 'Live migration';
+
+/** Null for one that the page does not edit as an option. */
+export const optionTopics: Readonly<Record<OptionName, OptionTopic | null>> = {
+  fenceBoundS: 'Fencing',
+  fenceSilenceS: 'Fencing',
+  heartbeatDisk: 'Fencing',
+  isolated: 'Fencing',
+  shutdownPolicy: 'Failures and shutdowns',
+  freezeLimitS: 'Failures and shutdowns',
+  retryErrors: 'Failures and shutdowns',
+  uselessNodes: 'Failures and shutdowns',
+  scheduler: 'Placement',
+  rebalanceOnStart: 'Placement',
+  overcommit: 'Placement',
+  maxBooting: 'Placement',
+  maxWorkers: 'Placement',
+  autoRebalance: 'Rebalancing',
+  autoRebalanceThreshold: 'Rebalancing',
+  autoRebalanceMethod: 'Rebalancing',
+  autoRebalanceHoldS: 'Rebalancing',
+  autoRebalanceMargin: 'Rebalancing',
+  migrateUri: 'Live migration',
+  migrationNetwork: 'Live migration',
+  migrationMiBPerS: 'Live migration',
+  migrationTrusted: 'Live migration',
+  mutedWarnings: null,
+};
 
 /** Returns a value as operators type it on the command line, but a boolean in words. */
 export function shownOption(row: ClusterOption, value: ClusterOptions[OptionName]): string {

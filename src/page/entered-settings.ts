@@ -10,6 +10,7 @@ import {
   parseValue,
   type ResourceSetting,
   resourceSettings,
+  type SettingTopic,
   showValue,
 } from '../core/state/settings.js';
 import { capitalized } from '../core/text.js';
@@ -17,6 +18,15 @@ import { capitalized } from '../core/text.js';
 type SettingName = keyof typeof resourceSettings;
 
 export const settingRows = Object.entries(resourceSettings) as readonly (readonly [SettingName, ResourceSetting])[];
+
+export const settingTopics: Readonly<Record<SettingTopic, string>> = {
+  resource: 'General',
+  placement: 'Placement',
+  dependencies: 'Dependencies',
+  probe: 'Health probe',
+  failures: 'After a failure',
+  operations: 'Timeouts and intervals',
+};
 
 /** `maxRestart` becomes `Max restart`. */
 export function labelOf({ flag }: ResourceSetting): string {
@@ -67,14 +77,6 @@ export function changeFrom(
   for (const [name, text] of changed)
     if (text === '' && Object.hasOwn(known, name)) unset.push(unsetPrefixes.parameter + name);
   return { options, unset };
-}
-
-/** Returns a resource as it is once the change has been made. */
-export function withChange(before: ShownResource, { options, unset }: EnteredChange): ShownResource {
-  const all = Object.entries({ ...before.parameters, ...options.parameters });
-  const parameters = Object.fromEntries(all.filter(([name]) => !unset.includes(unsetPrefixes.parameter + name)));
-  const group = unset.includes(`${unsetPrefixes.setting}group`) ? { group: null } : {};
-  return { ...before, ...options, ...group, parameters };
 }
 
 function valueFrom(row: ResourceSetting, text: string): unknown {

@@ -123,7 +123,7 @@ function powerPhaseOf(node: NodeStatus, { fenceDevices }: StatusReport): PowerPh
 
 // ---- the past ----
 
-function logEntry({ number, wallMs, level, text, detail: { sid } }: AgentEvent): LogEntry {
+export function logEntry({ number, wallMs, level, text, detail: { sid } }: AgentEvent): LogEntry {
   return { number, atMs: wallMs, level, node: null, sid: typeof sid === 'string' ? sid : null, text };
 }
 

@@ -7,7 +7,7 @@ export function requestOf({ path, name, body }: Mutation): { readonly path: stri
 }
 
 const name = '[^/]+';
-const reads = `access|status|rules|groups|tasks|history|incidents|resets|doctor|resources/${name}(/explanation)?|nodes/${name}/loss`;
+const reads = `access|status|options|rules|groups|tasks|history|incidents|doctor|resources/${name}(/explanation)?|nodes/${name}/(loss|resets)`;
 /**
  * Changes that shut down a node, suspend fencing, confirm that a node is off or accept a stale replica are left to the
  * command line, because one wrong click could stop resources, let them run twice, or lose data.
@@ -16,7 +16,7 @@ const changes = [
   `resources(/${name}(/(remove|enable|disable|retry|stop|restart|migrate|relocate|cancel))?)?`,
   `(rules|groups)(/${name}(/remove)?)?`,
   `nodes/${name}/maintenance`,
-  'options|preview|incidents/acknowledge',
+  'options|preview|changes|incidents/acknowledge|warnings/(un)?mute',
 ].join('|');
 
 /** Returns what a request needs; null if the page has no use for it. */

@@ -1,6 +1,7 @@
 /** Names a change, or several of the same kind: for the question, the button that confirms it, and the confirmation. */
 
 import type { Mutation } from '../../control/changes/table.js';
+import { list } from '../../core/text.js';
 
 export interface ActionWords {
   readonly question: string;
@@ -32,7 +33,7 @@ function wordsOf({ path, name: own, body }: Mutation, several?: string): Words |
       if (body.state === 'ignored') return ['Leave unmanaged', `Leave ${name} unmanaged`, `Released ${name}`];
       return body.state === undefined ? ['Save', `Change ${name}`, `Saved ${name}`] : requested('Disable', 'stop');
     case '/v1/resources/{sid}/remove':
-      return requested('Stop and remove', 'removal');
+      return requested('Remove', 'removal');
     case '/v1/resources/{sid}/stop':
       return requested('Stop', 'stop', body.timeoutS === 0 ? ' by force' : '');
     case '/v1/resources/{sid}/restart':
@@ -61,6 +62,10 @@ function wordsOf({ path, name: own, body }: Mutation, several?: string): Words |
       return ['Save rule', `Change the rule ${name}`, `Saved the rule ${name}`];
     case '/v1/rules/{rule}/remove':
       return ['Remove rule', `Remove the rule ${name}`, `Removed the rule ${name}`];
+    case '/v1/warnings/mute':
+      return ['Mute', `Mute ${body.code} for ${list(body.subjects) || 'the cluster'}`, `Muted ${body.code}`];
+    case '/v1/warnings/unmute':
+      return ['Unmute', `Show ${body.code} again`, `${body.code} is no longer muted`];
     case '/v1/options':
       return ['Change options', 'Change the cluster options', 'Saved the cluster options'];
     default:

@@ -63,6 +63,9 @@ function commandOf({ path, name, body }: Mutation): Command | null {
       return [`rules set ${body.type ?? 'TYPE'}`, name, ...ruleWords(body), ...unsetWords(body.unset)];
     case '/v1/rules/{rule}/remove':
       return ['rules remove', name];
+    case '/v1/warnings/mute':
+    case '/v1/warnings/unmute':
+      return [lastPartOf(path), body.code, ...body.subjects];
     case '/v1/options':
       return [
         'options',

@@ -10,17 +10,29 @@ import type {
   StatusReport,
 } from '../../status/report.js';
 import { ifNodeFails } from '../../status/verdicts/failure.js';
-import type { NodeDetail } from '../history.js';
 
-type Line = NodeDetail['lines'][number];
+export type Tone = 'good' | 'plain' | 'notable' | 'bad';
 
-const line = (tone: Line['tone'], text: string): Line => ({ tone, text });
+export interface DetailLine {
+  readonly text: string;
+  readonly tone: Tone;
+  /** How much of it is in use, from 0 to 1. */
+  readonly share?: number;
+}
+
+/** Something that protects a node, or that it depends on. */
+export interface NodeDetail {
+  readonly title: string;
+  readonly lines: readonly DetailLine[];
+}
+
+const line = (tone: Tone, text: string): DetailLine => ({ tone, text });
 
 export function nodeDetails(node: NodeStatus, status: StatusReport): NodeDetail[] {
   // The last report of a silent node says nothing about the present.
   const isHeard = node.name === status.local.name || (node.lastHeardAgoMs ?? Number.POSITIVE_INFINITY) < silentMs;
   const unknown = line('plain', isHeard ? 'Unknown: its agent does not report it' : 'Unknown: the node is unreachable');
-  const known = (lines: readonly Line[] | null): readonly Line[] => (isHeard && lines ? lines : [unknown]);
+  const known = (lines: readonly DetailLine[] | null): readonly DetailLine[] => (isHeard && lines ? lines : [unknown]);
   const load = { title: 'Load', lines: known(loadLines(node)) };
   if (node.isWitness) return [{ title: 'Role', lines: [line('plain', 'A witness votes, and runs nothing')] }, load];
   return [
@@ -37,7 +49,7 @@ export function nodeDetails(node: NodeStatus, status: StatusReport): NodeDetail[
 /** Agents send a heartbeat every second. */
 const silentMs = 5_000;
 
-function watchdogLines({ watchdog, protection, lrm }: NodeStatus): Line[] | null {
+function watchdogLines({ watchdog, protection, lrm }: NodeStatus): DetailLine[] | null {
   if (protection === null) return null;
   const { kind, isComplete } = meaningOf(protection);
   const tone = isComplete ? 'good' : kind === 'unprotected' ? 'bad' : 'notable';
@@ -45,7 +57,7 @@ function watchdogLines({ watchdog, protection, lrm }: NodeStatus): Line[] | null
   return [line(tone, watchdog ? `${watchdog.device} (${watchdog.identity}): ${state}` : state)];
 }
 
-export function fenceLines(devices: readonly FenceDeviceStatus[]): Line[] {
+export function fenceLines(devices: readonly FenceDeviceStatus[]): DetailLine[] {
   if (devices.length === 0) return [line('plain', 'None')];
   return devices.map(({ id, agent, parameters: { ip }, state, problem, failures }) => {
     const name = `${id} (${ip ? `${agent}, ${ip}` : agent})`;
@@ -57,7 +69,7 @@ export function fenceLines(devices: readonly FenceDeviceStatus[]): Line[] {
   });
 }
 
-function diskLine({ name }: NodeStatus, { pulseDisk }: StatusReport): Line {
+function diskLine({ name }: NodeStatus, { pulseDisk }: StatusReport): DetailLine {
   const disk = pulseDisk?.nodes.find(({ node }) => node === name);
   if (disk === undefined) return line('plain', 'None');
   const { state, path, tookMs, problem } = disk;
@@ -79,7 +91,7 @@ function diskLine({ name }: NodeStatus, { pulseDisk }: StatusReport): Line {
 
 const partStates = { ok: ['good', 'works'], failed: ['bad', 'failed'], unknown: ['plain', 'unknown'] } as const;
 
-function partLines(parts: readonly MonitoredPart[] | undefined): Line[] | null {
+function partLines(parts: readonly MonitoredPart[] | undefined): DetailLine[] | null {
   if (parts === undefined) return null;
   if (parts.length === 0) return [line('plain', 'None monitored')];
   return parts.map(({ name, state, detail }) => {
@@ -88,31 +100,35 @@ function partLines(parts: readonly MonitoredPart[] | undefined): Line[] | null {
   });
 }
 
-function loadLines({ load }: NodeStatus): Line[] | null {
+function loadLines({ load }: NodeStatus): DetailLine[] | null {
   if (load === null) return null;
   const { cpus, usedCpus, memoryBytes, usedMemoryBytes } = load;
   const gib = (bytes: number): string => (bytes / 2 ** 30).toFixed(1);
-  const meter = (text: string, share: number): Line => ({ tone: 'plain', text, share: Math.min(1, share || 0) });
+  const meter = (text: string, share: number): DetailLine => ({ tone: 'plain', text, share: Math.min(1, share || 0) });
   return [
     meter(`CPU: ${usedCpus.toFixed(1)} of ${cpus}`, usedCpus / cpus),
     meter(`Memory: ${gib(usedMemoryBytes)} of ${gib(memoryBytes)} GiB`, usedMemoryBytes / memoryBytes),
   ];
 }
 
-const outcomeTones: Readonly<Record<FailureVerdict['outcome'], Line['tone']>> = {
+const outcomeTones: Readonly<Record<FailureVerdict['outcome'], Tone>> = {
   unknown: 'plain',
   suspended: 'notable',
   'no-quorum': 'bad',
   'no-commit': 'bad',
-  idle: 'plain',
+  idle: 'good',
   unfenced: 'bad',
-  failover: 'plain',
+  failover: 'good',
 };
 
 function failoverDetail(node: NodeStatus, status: StatusReport): NodeDetail[] {
   if (node.failover === undefined || node.quorumLeft === null) return [];
-  const { outcome, text, stranded, onlyReplicas } = ifNodeFails(status, node);
-  const isPartial = outcomeTones[outcome] === 'plain' && stranded.length + onlyReplicas.length > 0;
-  const words = outcome === 'unknown' ? `Unknown: ${text}` : capitalized(text);
-  return [{ title: 'If it fails now', lines: [line(isPartial ? 'notable' : outcomeTones[outcome], words)] }];
+  const verdict = ifNodeFails(status, node);
+  const words = verdict.outcome === 'unknown' ? `Unknown: ${verdict.text}` : capitalized(verdict.text);
+  return [{ title: 'If it fails now', lines: [line(toneOfFailure(verdict), words)] }];
+}
+
+export function toneOfFailure({ outcome, stranded, onlyReplicas }: FailureVerdict): Tone {
+  const tone = outcomeTones[outcome];
+  return tone === 'good' && stranded.length + onlyReplicas.length > 0 ? 'notable' : tone;
 }

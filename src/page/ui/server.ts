@@ -1,5 +1,6 @@
 /** The connection to the command that serves the page, `holdfast ui` or `holdfast simulate --ui`. */
 
+import { localTimeText } from '../text/times.js';
 import { type Connection, errorIn } from './host.js';
 
 /** Longer than the server waits for the agent. */
@@ -21,7 +22,10 @@ const storedAs = 'holdfast-key';
 export async function connect(): Promise<Server | null> {
   const kind = document.documentElement.dataset.server as Server['kind'] | undefined;
   if (kind === undefined) return null;
-  const token = new URLSearchParams(location.hash.slice(1)).get('token');
+  const tokenInLink = (): string | null => new URLSearchParams(location.hash.slice(1)).get('token');
+  // A new link differs from this tab's address only in its hash, so the browser does not load the page again.
+  addEventListener('hashchange', () => tokenInLink() !== null && location.reload());
+  const token = tokenInLink();
   if (token !== null) {
     // The link must not stay in the browser's history.
     history.replaceState(null, '', '/');
@@ -34,7 +38,14 @@ export async function connect(): Promise<Server | null> {
 
 export function connectionOf({ kind, ask }: Server): Connection {
   const howToChange = "To make changes, start 'holdfast ui --allow-changes' as root.";
-  return { request: ask, allowsChanges: kind === 'live', howToChange, links: null };
+  return {
+    request: ask,
+    allowsChanges: kind === 'live',
+    howToChange,
+    links: null,
+    pollMs: 1_000,
+    timeText: localTimeText,
+  };
 }
 
 async function call(

@@ -1,15 +1,15 @@
 /** The timeline: a lane for each node, on which a failover can be read at a glance. */
 
-import type { ComponentChildren } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'react';
 import { counted, list } from '../../../core/text.js';
-import { isOn, type NodeView, type Span, type Start, type View } from '../../history.js';
+import type { History, NodeView, Span, Start } from '../../history.js';
 import { isBeingPowerFenced } from '../../text/fence-devices.js';
 import { shortLabel } from '../../text/labels.js';
 import { type LifeEvent, lifeOf } from '../../text/node-events.js';
 import { endOf } from '../../text/outage.js';
 import { timeText } from '../../text/times.js';
-import { mostLargeCards } from './node-card.js';
+import { ToggleGroup, ToggleGroupItem } from '../patternfly.js';
+import './timeline.css';
 
 const ranges = [
   { text: '2 min', lengthMs: 120_000, gridMs: 15_000 },
@@ -19,6 +19,7 @@ const ranges = [
 /** The present stays here, so that there is room for what is to come. */
 const presentShare = 2 / 3;
 const top = 22;
+const mostTallLanes = 6;
 /** About the width of a letter, in pixels. */
 const letterWidth = 6.4;
 
@@ -35,7 +36,7 @@ interface Scale {
 }
 
 /** @param goTo takes the simulator back to a time; null: that is not possible */
-export function TimeLine({ view, goTo }: { view: View; goTo: ((ms: number) => void) | null }) {
+export function Timeline({ view, goTo }: { view: History; goTo: ((ms: number) => void) | null }) {
   const [range, setRange] = useState<(typeof ranges)[number]>(ranges[0]);
   const frame = useRef<HTMLDivElement>(null);
   const [width, setWidth] = useState(800);
@@ -45,7 +46,7 @@ export function TimeLine({ view, goTo }: { view: View; goTo: ((ms: number) => vo
     return () => observer.disconnect();
   }, []);
   const { nodes, nowMs } = view;
-  const isTall = nodes.length <= mostLargeCards;
+  const isTall = nodes.length <= mostTallLanes;
   const lane = isTall ? (nodes.length <= 3 ? 92 : 70) : 20;
   const left = isTall ? 96 : 56;
   const fromMs = Math.max(0, nowMs - presentShare * range.lengthMs);
@@ -61,21 +62,23 @@ export function TimeLine({ view, goTo }: { view: View; goTo: ((ms: number) => vo
   const firstMs = Math.ceil(fromMs / gridMs) * gridMs;
   const grid = Array.from({ length: Math.ceil(range.lengthMs / gridMs) }, (_, i) => firstMs + i * gridMs);
   return (
-    <section class="card line" aria-label="Timeline">
-      <div class="legend">
-        <h3>Timeline</h3>
-        <span class="held">{view.isLive ? 'online' : 'lease held'}</span>
-        {view.spans.some(({ phase }) => phase === 'apart') && <span class="apart">heartbeat disk only</span>}
-        <span class="ending">expiring</span>
-        <span class="lost">{view.isLive ? 'may still run' : 'off, not proved'}</span>
-        <span class="proved">proved off</span>
-        <fieldset class="group small" aria-label="Range">
+    <section className="timeline" aria-label="Timeline">
+      <div className="legend row subtle">
+        <span className="held">{view.isLive ? 'online' : 'lease held'}</span>
+        {view.spans.some(({ phase }) => phase === 'apart') && <span className="apart">heartbeat disk only</span>}
+        <span className="ending">expiring</span>
+        <span className="lost">{view.isLive ? 'may still run' : 'off, not proved'}</span>
+        <span className="proved">proved off</span>
+        <ToggleGroup isCompact aria-label="Range">
           {ranges.map((each) => (
-            <button type="button" key={each.text} aria-pressed={each === range} onClick={() => setRange(each)}>
-              {each.text}
-            </button>
+            <ToggleGroupItem
+              key={each.text}
+              text={each.text}
+              isSelected={each === range}
+              onChange={() => setRange(each)}
+            />
           ))}
-        </fieldset>
+        </ToggleGroup>
       </div>
       <div ref={frame}>
         {/* biome-ignore lint/a11y/useKeyWithClickEvents: the button Back does the same */}
@@ -84,22 +87,22 @@ export function TimeLine({ view, goTo }: { view: View; goTo: ((ms: number) => vo
           height={height}
           role="img"
           aria-label={summary(view)}
-          class={goTo === null ? '' : 'past'}
-          onClick={({ offsetX }) => {
+          className={goTo === null ? '' : 'past'}
+          onClick={({ nativeEvent: { offsetX } }) => {
             const ms = fromMs + ((offsetX - left) / (width - left)) * range.lengthMs;
             if (offsetX > left && ms < nowMs) goTo?.(ms);
           }}
         >
           <defs>
             <pattern id="hatch" width="7" height="7" patternUnits="userSpaceOnUse" patternTransform="rotate(45)">
-              <line y2="7" class="hatch" />
+              <line y2="7" className="hatch" />
             </pattern>
             <clipPath id="lanes">
               <rect x={left} width={Math.max(0, width - left)} height={height} />
             </clipPath>
           </defs>
           {grid.map((ms) => (
-            <g key={ms} class="grid">
+            <g key={ms} className="grid">
               <line x1={x(ms)} x2={x(ms)} y1={top} y2={height} />
               {Math.abs(x(ms) - x(nowMs)) > labelWidth && x(ms) < width - labelWidth / 2 && (
                 <text x={x(ms)} y={12}>
@@ -108,19 +111,19 @@ export function TimeLine({ view, goTo }: { view: View; goTo: ((ms: number) => vo
               )}
             </g>
           ))}
-          {nodes.map(({ name, nodeId }) => (
+          {nodes.map(({ name, nodeId, resources }) => (
             <g key={nodeId}>
-              <text class="name" x={0} y={y(nodeId) + (isTall ? 0 : 4)}>
+              <text className="name" x={0} y={y(nodeId) + (isTall ? 0 : 4)}>
                 {name}
               </text>
               {isTall && (
-                <text class="muted" x={0} y={y(nodeId) + 16}>
-                  {counted(view.services.filter((service) => isOn(service, name)).length, 'resource')}
+                <text className="muted" x={0} y={y(nodeId) + 16}>
+                  {counted(resources, 'resource')}
                 </text>
               )}
             </g>
           ))}
-          <g clip-path="url(#lanes)">
+          <g clipPath="url(#lanes)">
             {view.spans.map((span) => (
               <Life
                 key={`${span.nodeId}/${span.fromMs}`}
@@ -134,8 +137,8 @@ export function TimeLine({ view, goTo }: { view: View; goTo: ((ms: number) => vo
               <Takeover key={`${starts[0]?.nodeId}/${starts[0]?.provedMs}`} starts={starts} scale={scale} />
             ))}
           </g>
-          <line class="now" x1={x(nowMs)} x2={x(nowMs)} y1={top} y2={height} />
-          <text class="now" x={x(nowMs)} y={12}>
+          <line className="now" x1={x(nowMs)} x2={x(nowMs)} y1={top} y2={height} />
+          <text className="now" x={x(nowMs)} y={12}>
             {timeText(view, nowMs)}
           </text>
         </svg>
@@ -153,7 +156,7 @@ function Life({ span, node, scale }: { span: Span; node: NodeView | undefined; s
   const isOpen = span.toMs === null;
   const half = isTall ? 10 : 6;
   if (phase === 'held' || phase === 'proved' || phase === 'apart') {
-    return <line class={phase} x1={x(fromMs)} x2={x(endMs)} y1={middle} y2={middle} />;
+    return <line className={phase} x1={x(fromMs)} x2={x(endMs)} y1={middle} y2={middle} />;
   }
   const resetMs = phase === 'ending' && isOpen && node !== undefined ? nowMs + endOf(node).inMs : endMs;
   const takeoverMs =
@@ -167,8 +170,8 @@ function Life({ span, node, scale }: { span: Span; node: NodeView | undefined; s
       `${x(a)},${middle - at(a)} ${x(b)},${middle - at(b)} ${x(b)},${middle + at(b)} ${x(a)},${middle + at(a)}`;
     return (
       <>
-        <polygon class="ending" points={wedge(fromMs, Math.min(endMs, resetMs))} />
-        {isOpen && <polygon class="ending ahead" points={wedge(nowMs, resetMs)} />}
+        <polygon className="ending" points={wedge(fromMs, Math.min(endMs, resetMs))} />
+        {isOpen && <polygon className="ending ahead" points={wedge(nowMs, resetMs)} />}
         {isTall && <Duration from={fromMs} to={resetMs} middle={middle} scale={scale} isAhead={isOpen} />}
         {isTall && takeoverMs !== null && takeoverMs > resetMs && (
           <Duration from={resetMs} to={takeoverMs} middle={middle} scale={scale} isAhead />
@@ -178,7 +181,13 @@ function Life({ span, node, scale }: { span: Span; node: NodeView | undefined; s
   }
   return (
     <>
-      <rect class="lost" x={x(fromMs)} width={Math.max(0, x(endMs) - x(fromMs))} y={middle - half} height={2 * half} />
+      <rect
+        className="lost"
+        x={x(fromMs)}
+        width={Math.max(0, x(endMs) - x(fromMs))}
+        y={middle - half}
+        height={2 * half}
+      />
       {isTall && (
         <Duration from={fromMs} to={takeoverMs ?? endMs} middle={middle} scale={scale} isAhead={takeoverMs !== null} />
       )}
@@ -201,7 +210,7 @@ interface Group {
 }
 
 /** Draws the events of a node. A label that does not fit is shortened. */
-function Events({ node, view, scale: { x, y, fromMs, toMs } }: { node: NodeView; view: View; scale: Scale }) {
+function Events({ node, view, scale: { x, y, fromMs, toMs } }: { node: NodeView; view: History; scale: Scale }) {
   const middle = y(node.nodeId);
   const fits = (text: string, from: number, to: number): boolean => x(to) - x(from) > 10 + text.length * letterWidth;
   const groups: Group[] = [];
@@ -217,7 +226,7 @@ function Events({ node, view, scale: { x, y, fromMs, toMs } }: { node: NodeView;
     const forms = [textOf(events), textOf(events, shortLabel), textOf(events.slice(-1), shortLabel)];
     const endMs = groups[i + 1]?.first.atMs ?? toMs;
     return (
-      <g key={first.isAhead ? first.text : first.atMs} class={first.isAhead ? 'cause ahead' : 'cause'}>
+      <g key={first.isAhead ? first.text : first.atMs} className={first.isAhead ? 'cause ahead' : 'cause'}>
         {events.map(({ atMs, text }) => (
           <line key={text} x1={x(atMs)} x2={x(atMs)} y1={middle - 17} y2={middle + 29} />
         ))}
@@ -244,7 +253,7 @@ function Duration({ from, to, middle, scale: { x }, isAhead = false }: MarkProps
   if (b - a < 8 + text.length * letterWidth) return null;
   const gap = b - a > 64 ? 20 : (b - a) / 2;
   return (
-    <g class={isAhead ? 'duration ahead' : 'duration'}>
+    <g className={isAhead ? 'duration ahead' : 'duration'}>
       <path
         d={`M${a + 5},${y - 4}l-5,4l5,4M${a},${y}H${(a + b) / 2 - gap}M${(a + b) / 2 + gap},${y}H${b}m-5,-4l5,4l-5,4`}
       />
@@ -256,13 +265,13 @@ function Duration({ from, to, middle, scale: { x }, isAhead = false }: MarkProps
 }
 
 /** Resources that have failed over to a node from a lost one. */
-function Takeover({ starts, scale: { x, y, isTall } }: { starts: readonly Start[]; scale: Scale }): ComponentChildren {
+function Takeover({ starts, scale: { x, y, isTall } }: { starts: readonly Start[]; scale: Scale }) {
   const last = starts.at(-1);
   if (last === undefined) return null;
   const [fromX, fromY, toX, toY] = [x(last.provedMs), y(last.fromId), x(last.atMs), y(last.nodeId)];
   const bend = (toY - fromY) / 2;
   return (
-    <g class="takeover">
+    <g className="takeover">
       <path d={`M${fromX},${fromY}C${fromX},${fromY + bend} ${toX},${toY - bend} ${toX},${toY}`} />
       <circle cx={toX} cy={toY} r={isTall ? 3.5 : 2.5} />
       {isTall && (
@@ -285,6 +294,6 @@ function grouped(starts: readonly Start[]): Start[][] {
 }
 
 /** The picture in words. */
-function summary({ nodes }: View): string {
+function summary({ nodes }: History): string {
   return nodes.map(({ name, state }) => `${name}: ${state}`).join('. ');
 }

@@ -1,17 +1,13 @@
 /** The page's use of cockpit.js, which brings the login, the rights and the way to the socket. */
 
-import { type Address, type Connection, errorIn } from '../host.js';
+import { localTimeText } from '../../text/times.js';
+import { type Connection, errorIn } from '../host.js';
 
 /** The part of https://cockpit-project.org/guide/latest/api-base1.html that is used here. */
 interface Cockpit {
   http(socket: string, options: { readonly superuser: 'try' }): { request(options: HttpRequest): HttpAnswer };
-  readonly location: {
-    readonly options: Readonly<Record<string, string | readonly string[]>>;
-    replace(path: readonly string[], options: Readonly<Record<string, string>>): void;
-  };
   /** By the name of the package. */
   readonly manifests?: Readonly<Record<string, unknown>>;
-  addEventListener(type: 'locationchanged', listener: () => void): void;
 }
 
 interface HttpRequest {
@@ -32,8 +28,8 @@ interface HttpAnswer {
 declare const cockpit: Cockpit;
 
 const socket = '/run/holdfast/holdfast.sock';
-/** The problem codes with which Cockpit reports that its own connection has ended. */
-const lostSession: readonly unknown[] = ['disconnected', 'timeout', 'terminated', 'no-session'];
+/** The problem codes with which Cockpit reports that its own connection has ended. `terminated` is the agent's doing. */
+const lostSession: readonly unknown[] = ['disconnected', 'timeout', 'no-session'];
 
 function request(method: string, path: string, body?: unknown): Promise<unknown> {
   const sent = { method, path, headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) ?? '' };
@@ -71,6 +67,8 @@ function addressOn(node: string, local: string | null, page: string): string {
 export const connection: Connection = {
   request,
   allowsChanges: true,
+  pollMs: 1_000,
+  timeText: localTimeText,
   howToChange: 'To make changes, turn on administrative access.',
   links: {
     pageOf: (node, local) => addressOn(node, local, 'holdfast'),
@@ -80,19 +78,3 @@ export const connection: Connection = {
         : addressOn(node, local, `machines#/vm?name=${encodeURIComponent(name)}&connection=system`),
   },
 };
-
-export const address: Address = {
-  read: () =>
-    Object.fromEntries(Object.entries(cockpit.location.options).map(([name, value]) => [name, String(value)])),
-  replace: (values) => cockpit.location.replace([], values),
-  onChange: (listener) => cockpit.addEventListener('locationchanged', listener),
-};
-
-/** Cockpit's shell stores the user's choice: `light`, `dark`, or `auto` for that of the browser. */
-export function followTheme(): void {
-  const apply = (): void => {
-    document.documentElement.dataset.theme = localStorage.getItem('shell:style') ?? 'auto';
-  };
-  addEventListener('storage', apply);
-  apply();
-}

@@ -1,19 +1,9 @@
 /** The page as a Cockpit package. */
 
-import { render } from 'preact';
-import { App } from '../app.js';
-import { followCluster } from '../live-cluster.js';
-import { address, connection, followTheme } from './cockpit.js';
+// biome-ignore-all assist/source/organizeImports: the base style comes first
+import { mount } from '../mount.js';
 
-followTheme();
-const place = document.getElementById('app');
-if (place !== null)
-  render(
-    <App
-      connection={connection}
-      address={address}
-      hasLinks={false}
-      start={(receive) => followCluster(connection, receive)}
-    />,
-    place,
-  );
+import { App } from '../app.js';
+import { connection } from './cockpit.js';
+
+mount(<App connection={connection} />);

@@ -1,0 +1,54 @@
+/** The table of all nodes. */
+
+import { useCluster, useTools } from '../context.js';
+import { NodeLink } from '../kit/links.js';
+import { ActionButton } from '../kit/menu.js';
+import { Section } from '../kit/section.js';
+import { Meter } from '../kit/state.js';
+import { Rows } from '../kit/table.js';
+import { Td, Tr } from '../patternfly.js';
+import { maintenanceAction } from './actions.js';
+import { memoryOf, NodeMenu, NodeStanding, Outlook } from './parts.js';
+
+export function NodesTab() {
+  const { nodes } = useCluster().status;
+  const { propose } = useTools();
+  return (
+    <Section title="Nodes">
+      <Rows label="Nodes" columns={['Name', 'State', 'Resources*', 'Memory*', 'Outlook', '']}>
+        {nodes.map((node) => {
+          const { name } = node;
+          const [memory, action] = [memoryOf(node), propose && maintenanceAction(node, propose)];
+          return (
+            <Tr key={name}>
+              <Td>
+                <NodeLink name={name} />
+              </Td>
+              <Td>
+                <NodeStanding node={node} />
+              </Td>
+              <Td className="wide">{node.services}</Td>
+              <Td className="wide">
+                <small className="subtle">{memory?.label ?? 'Unknown'}</small>
+                {memory && <Meter label={`Memory of ${name}`} share={memory.share} />}
+              </Td>
+              <Td>
+                <Outlook node={node} />
+              </Td>
+              <Td>
+                <div className="row end">
+                  {action && (
+                    <span className="wide">
+                      <ActionButton action={action} isSmall label={`${action.text} of ${name}`} />
+                    </span>
+                  )}
+                  <NodeMenu node={node} />
+                </div>
+              </Td>
+            </Tr>
+          );
+        })}
+      </Rows>
+    </Section>
+  );
+}

@@ -1,0 +1,3 @@
+/** The bundler collects the style sheets that the components import. */
+
+declare module '*.css';
