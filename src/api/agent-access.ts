@@ -111,7 +111,8 @@ function deadline(what: string): { readonly passed: Promise<never>; stop(): void
   const passed = new Promise<never>((_resolve, reject) => {
     const cause = `it was not committed within ${serverLimits.mutationMs / 1000} s`;
     timer = setTimeout(() => reject(outcomeUnknown(what, cause)), serverLimits.mutationMs);
-    timer.unref();
+    // In the simulator's browser, a timer is only a number.
+    timer.unref?.();
   });
   return { passed, stop: () => clearTimeout(timer) };
 }

@@ -4,6 +4,7 @@ import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:ht
 import { decodeText } from '../core/decoding.js';
 import { type ErrorCode, HoldfastError } from '../core/errors.js';
 import { serverLimits } from './agent-access.js';
+import { HttpRefusal } from './http-refusal.js';
 import { packageVersion, versionHeader } from './version.js';
 
 /** The longest body of a change, in bytes. A rule for `limits.members` resources fits. */
@@ -34,17 +35,6 @@ const httpStatusOf: Readonly<Record<ErrorCode, number>> = {
   HF_UNREACHABLE: 503,
   HF_OUTCOME_UNKNOWN: 504,
 };
-
-/** An HF_ARGUMENT with an HTTP status of its own. */
-export class HttpRefusal extends HoldfastError {
-  constructor(
-    readonly status: number,
-    message: string,
-    readonly headers: Readonly<Record<string, string>> = {},
-  ) {
-    super('HF_ARGUMENT', message);
-  }
-}
 
 /**
  * Reads the body of a request as JSON. An empty body is an empty object.

@@ -8,7 +8,8 @@ import { readFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { HoldfastError } from '../core/errors.js';
-import { HttpRefusal, jsonBytes, readJson, send, sendError } from './http-messages.js';
+import { jsonBytes, readJson, send, sendError } from './http-messages.js';
+import { HttpRefusal } from './http-refusal.js';
 
 export interface PageServerOptions {
   readonly html: string;

@@ -1,20 +1,12 @@
-/** Finds the route of a request and answers it. */
+/** Answers a request on the socket. */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { changeTable, parseMutation } from '../control/changes/table.js';
 import type { AgentControl } from '../control/control.js';
-import { quoted } from '../control/parse-body.js';
 import { HoldfastError } from '../core/errors.js';
-import type { Preview } from '../core/explain/preview.js';
-import { nearestName } from '../core/names.js';
-import type { Changes, ChangesFor, EventStream } from './agent-access.js';
-import type { ChangeAnswer } from './answers.js';
-import { HttpRefusal, jsonBytes, readJson, send } from './http-messages.js';
-import { matchPath } from './paths.js';
-import { decodeName } from './requests.js';
-import { revealedMessage } from './revealed.js';
-import { allowedQuery, type ChangeRoute, isPrivileged, type Route } from './route.js';
-import { routes } from './route-table.js';
+import type { ChangesFor, EventStream } from './agent-access.js';
+import { change, findRoute, parseQuery } from './dispatch.js';
+import { jsonBytes, readJson, send } from './http-messages.js';
+import { isPrivileged } from './route.js';
 
 export interface RouteContext {
   readonly control: AgentControl;
@@ -53,84 +45,6 @@ export class KnownAnswers {
   clear(): void {
     this.#known.clear();
   }
-}
-
-function noSuchPath(path: string): HoldfastError {
-  const near = nearestName(
-    path,
-    routes.map((each) => each.path),
-  );
-  const hint = near === undefined ? 'GET /v1 lists all requests' : `did you mean ${near}?`;
-  return new HoldfastError('HF_NOT_FOUND', `there is no path ${quoted(path)}: ${hint}`);
-}
-
-interface Match {
-  readonly route: Route;
-  readonly name: string;
-}
-
-/** @throws HF_NOT_FOUND; HF_ARGUMENT with status 400, or 405 for another method */
-function findRoute(method: string, path: string): Match {
-  const matches = routes.flatMap((route) => {
-    const match = matchPath(route.path, path);
-    return match === null ? [] : [{ route, name: match.name }];
-  });
-  if (matches.length === 0) throw noSuchPath(path);
-  const wanted = method === 'HEAD' ? 'GET' : method;
-  const match = matches.find((each) => each.route.method === wanted);
-  if (match === undefined) {
-    const methods = matches.flatMap(({ route }) => (route.method === 'GET' ? ['GET', 'HEAD'] : [route.method]));
-    const allow = methods.join(', ');
-    throw new HttpRefusal(405, `${path} supports ${allow}, not ${method}`, { allow });
-  }
-  return { route: match.route, name: match.name === null ? '' : decodeName(match.name) };
-}
-
-/** Parses the part after the `?`. @throws HF_ARGUMENT for an unknown or repeated parameter */
-function parseQuery(route: Route, text: string): URLSearchParams {
-  const query = new URLSearchParams(text);
-  const allowed = allowedQuery(route);
-  for (const name of query.keys()) {
-    if (!allowed.includes(name)) {
-      const hint = allowed.length === 0 ? 'it has none' : `it has only ${allowed.join(', ')}`;
-      throw new HoldfastError('HF_ARGUMENT', `${route.path} has no query parameter ${quoted(name)}: ${hint}`);
-    }
-    if (query.getAll(name).length > 1)
-      throw new HoldfastError('HF_ARGUMENT', `the query parameter ${name} is given twice`);
-  }
-  return query;
-}
-
-function isDryRun(query: URLSearchParams): boolean {
-  const value = query.get('dry-run') ?? '0';
-  if (value !== '0' && value !== '1')
-    throw new HoldfastError('HF_ARGUMENT', `dry-run must be 0 or 1, not ${quoted(value)}`);
-  return value === '1';
-}
-
-async function change(
-  control: AgentControl,
-  changes: Changes,
-  { change: path }: ChangeRoute,
-  request: ChangeRequest,
-): Promise<Preview | ChangeAnswer> {
-  const mutation = parseMutation(path, request.name, request.body);
-  const { subject } = changeTable[path];
-  try {
-    if (isDryRun(request.query)) return await changes.preview(mutation);
-    const { subject: changed, ...committed } = await changes.commit(mutation, request.user);
-    return { ...(subject === null ? {} : { [subject]: changed }), ...committed };
-  } catch (error) {
-    if (!(error instanceof HoldfastError) || subject !== 'sid') throw error;
-    throw new HoldfastError(error.code, revealedMessage(error.message, request.name, control), { cause: error });
-  }
-}
-
-interface ChangeRequest {
-  readonly user: string;
-  readonly name: string;
-  readonly query: URLSearchParams;
-  readonly body: unknown;
 }
 
 const stale = 'this node is not part of a quorate cluster: the answer may be out of date';

@@ -10,7 +10,8 @@ import type { Duplex } from 'node:stream';
 import type { AgentControl } from '../control/control.js';
 import { AssertionError, HoldfastError } from '../core/errors.js';
 import { createChanges, createEventStream, serverLimits } from './agent-access.js';
-import { HttpRefusal, rawAnswer, sendError } from './http-messages.js';
+import { rawAnswer, sendError } from './http-messages.js';
+import { HttpRefusal } from './http-refusal.js';
 import { KnownAnswers, type RouteContext, serve } from './routes.js';
 import {
   type ClientCredentials,

@@ -27,7 +27,9 @@ const agentRule = 'must be written ocf:PROVIDER:TYPE, such as ocf:heartbeat:IPad
 /** Text that can be stored, and passed to a process: no NUL, and no unpaired surrogates. */
 export const text = z
   .string({ error: 'must be a string' })
-  .refine((value) => Buffer.byteLength(value) <= limits.text, { error: `must be at most ${limits.text} bytes long` })
+  .refine((value) => new TextEncoder().encode(value).length <= limits.text, {
+    error: `must be at most ${limits.text} bytes long`,
+  })
   .refine((value) => !value.includes('\0') && !loneSurrogate.test(value), {
     error: 'must not contain NUL characters or unpaired surrogates',
   });

@@ -7,44 +7,68 @@ import * as z from 'zod';
 import { HoldfastError } from '../core/errors.js';
 import { nodeNamePattern } from '../core/names.js';
 import type { Command } from '../core/state/cluster-state.js';
+import type { ServiceLoad } from '../core/state/load.js';
 import { omittedSettings } from '../core/state/settings.js';
+import type { IncidentBook } from '../incidents/book.js';
 import { commandSchema, count, sid } from '../wire/schema.js';
 import { FaultInjection } from './fault-injection.js';
-import type { Fault, TimedFault } from './faults.js';
+import type { Fault } from './faults.js';
+import { SimIncidents } from './world/incidents.js';
 import type { WorldOptions } from './world/options.js';
 import { World } from './world/world.js';
 
+/** What a user does to a simulated cluster. */
+export type UserAction =
+  | Exclude<Fault, { readonly kind: 'ask' }>
+  /** The commands that set up the cluster have no user. */
+  | { readonly kind: 'ask'; readonly node: number; readonly command: Command; readonly user?: string }
+  /** `ids` null: all incidents. */
+  | { readonly kind: 'acknowledge'; readonly node: number; readonly ids: readonly string[] | null };
+
+export interface TimedAction {
+  readonly atMs: number;
+  readonly fault: UserAction;
+}
+
 export interface Recording {
-  readonly holdfastRecording: 1;
+  /** In format 1, a node stays off after a reset and records no incidents. Such a run still replays as it was saved. */
+  readonly holdfastRecording: 1 | 2;
   readonly seed: number;
   /** The names of the nodes. The first one has the node id 1. */
   readonly nodes: readonly string[];
   /** The size of each node. Absent if all have the default. */
   readonly capacities?: readonly { readonly cpus: number; readonly memoryBytes: number }[];
+  /** By resource. Absent if the scheduler ignores them. */
+  readonly loads?: Readonly<Record<string, ServiceLoad>>;
   /** In the order in which they happened. */
-  readonly actions: readonly TimedFault[];
+  readonly actions: readonly TimedAction[];
   /** The recording ends here. Milliseconds since the nodes were powered on. */
   readonly endMs: number;
 }
 
 /** Limit in bytes. A recording of a month is shorter, whatever a user does in it. */
 export const longestRecording = 50_000_000;
-const mostNodes = 32;
+export const mostNodes = 32;
 const mostActions = 10_000;
 /** The longest run, in simulated time. */
 export const longestMs = 30 * 24 * 3_600_000;
 const highestSeed = 2 ** 48;
+/** A node that was reset is on again after this time, which a server's firmware needs. */
+export const rebootMs = 60_000;
+/** The name under which the cluster records what is done in the page. */
+export const pageUser = 'you';
 
 const node = z.int().min(1).max(mostNodes);
 const nodes = z.array(node).min(1).max(mostNodes);
 const time = z.number().min(0).max(longestMs);
+const amount = z.number().min(0);
 const off = { restartMs: time.nullable() };
 
 /**
  * The faults that a recording may have: those that users can cause in the page. Users keep recordings, so a kind of
  * fault may be added, but none may be removed or changed.
  */
-const action: z.ZodType<Fault> = z.discriminatedUnion('kind', [
+const action: z.ZodType<UserAction> = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('power-on'), nodes }),
   z.strictObject({ kind: z.literal('power-off'), nodes }),
   z.strictObject({ kind: z.literal('shutdown'), nodes, how: z.enum(['reboot', 'poweroff']), offMs: time }),
@@ -70,15 +94,17 @@ const action: z.ZodType<Fault> = z.discriminatedUnion('kind', [
     rate: z.number().min(0).max(1),
     seed: count,
   }),
-  z.strictObject({ kind: z.literal('ask'), node, command: commandSchema }),
+  z.strictObject({ kind: z.literal('ask'), node, command: commandSchema, user: z.exactOptional(z.literal(pageUser)) }),
+  z.strictObject({ kind: z.literal('acknowledge'), node, ids: z.array(z.string()).nullable() }),
 ]);
 
 const recordingSchema = z.strictObject({
-  holdfastRecording: z.literal(1),
+  holdfastRecording: z.literal([1, 2]),
   seed: z.int().min(0).max(highestSeed),
   nodes: z.array(z.string().regex(nodeNamePattern)).min(1).max(mostNodes),
-  capacities: z.exactOptional(
-    z.array(z.strictObject({ cpus: z.number().min(0), memoryBytes: z.number().min(0) })).max(mostNodes),
+  capacities: z.exactOptional(z.array(z.strictObject({ cpus: amount, memoryBytes: amount })).max(mostNodes)),
+  loads: z.exactOptional(
+    z.record(sid, z.strictObject({ maxCpus: amount, maxMemoryBytes: amount, cpus: amount, memoryBytes: amount })),
   ),
   actions: z.array(z.strictObject({ atMs: time, fault: action })).max(mostActions),
   endMs: time,
@@ -93,9 +119,9 @@ export function parseRecording(text: string): Recording {
   } catch {
     throw refuse(/[\0\uFFFD]/.test(text) ? 'it is not UTF-8 text: save it as UTF-8' : 'it is not JSON');
   }
-  const newer = z.object({ holdfastRecording: z.int().min(2) }).safeParse(value).data;
+  const newer = z.object({ holdfastRecording: z.int().min(3) }).safeParse(value).data;
   if (newer !== undefined) {
-    const cause = `this recording has format ${newer.holdfastRecording}, which is newer than this version of Holdfast can read (1)`;
+    const cause = `this recording has format ${newer.holdfastRecording}, which is newer than this version of Holdfast can read (2)`;
     throw new HoldfastError('HF_ARGUMENT', `${cause}: upgrade Holdfast`);
   }
   const checked = recordingSchema.safeParse(value);
@@ -113,7 +139,7 @@ export function parseRecording(text: string): Recording {
   return data;
 }
 
-function nodesOf(fault: Fault): readonly number[] {
+function nodesOf(fault: UserAction): readonly number[] {
   if ('nodes' in fault) return fault.nodes;
   if ('node' in fault) return [fault.node];
   return 'from' in fault ? [fault.from, fault.to] : [];
@@ -148,7 +174,7 @@ export function newRecording(seed: number, nodeCount = 3, vmCount = 6): Recordin
 export function startingWith(seed: number, nodes: readonly string[], commands: readonly Command[]): Recording {
   const timeOf = (i: number): number => firstActionMs + Math.floor(i / addedAtOnce) * addEveryMs;
   return {
-    holdfastRecording: 1,
+    holdfastRecording: 2,
     seed,
     nodes,
     actions: commands.map((command, i) => ({ atMs: timeOf(i), fault: { kind: 'ask', node: 1, command } })),
@@ -161,33 +187,49 @@ export class RecordedRun {
   readonly world: World;
   #recording: Recording;
   readonly #injection: FaultInjection;
-  readonly #actions: TimedFault[] = [];
+  readonly #actions: TimedAction[] = [];
   /** The number of recorded actions that have happened. */
   #played = 0;
-  #answer: Promise<unknown> = Promise.resolve();
-  readonly #onFault: (fault: Fault) => void;
+  readonly #incidents: readonly SimIncidents[];
+  readonly #onFault: (fault: UserAction) => void;
 
   /** @param onFault is called with each fault when it happens, recorded or not */
   constructor(
     recording: Recording,
     options: Pick<WorldOptions, 'log' | 'observer'> = {},
-    onFault: (fault: Fault) => void = () => undefined,
+    onFault: (fault: UserAction) => void = () => undefined,
   ) {
     this.#recording = recording;
     this.#onFault = onFault;
+    const isFirstFormat = recording.holdfastRecording === 1;
+    this.#incidents = isFirstFormat ? [] : recording.nodes.map(() => new SimIncidents());
     this.world = new World({
       ...options,
+      offAfterResetMs: isFirstFormat ? null : [rebootMs, rebootMs],
       seed: recording.seed,
       nodes: recording.nodes.map((name, i) => {
         const load = recording.capacities?.[i];
-        return { nodeId: i + 1, name, ...(load && { load }) };
+        const incidents = this.#incidents[i]?.open;
+        return { nodeId: i + 1, name, ...(load && { load }), ...(incidents && { incidents }) };
       }),
     });
-    this.#injection = new FaultInjection(this.world, (asked, command) => {
-      this.#answer = this.world.request(asked.nodeId, command);
-      // It may be refused, as it was when it was recorded.
-      this.#answer.catch(() => undefined);
-    });
+    for (const [each, load] of Object.entries(recording.loads ?? {})) this.world.setServiceLoad(each, load);
+    this.#injection = new FaultInjection(this.world, (asked, command) => this.#ask(asked.nodeId, command));
+  }
+
+  /** Returns the incidents of the node's last agent; null if it records none. */
+  incidentsOf(nodeId: number): IncidentBook | null {
+    return this.#incidents[nodeId - 1]?.lastBook ?? null;
+  }
+
+  /** The number of actions so far. */
+  get actionCount(): number {
+    return this.#played + this.#actions.length;
+  }
+
+  /** Plays this recording from now on. It must begin with what has happened so far, and none of that may come from `act`. */
+  follow(recording: Recording): void {
+    this.#recording = recording;
   }
 
   get nowMs(): number {
@@ -207,8 +249,7 @@ export class RecordedRun {
       if (next === undefined || next.atMs > untilMs) break;
       await this.world.run(next.atMs);
       this.#played++;
-      this.#onFault(next.fault);
-      this.#injection.inject(next.fault);
+      this.#replay(next.fault);
     }
     await this.world.run(untilMs);
   }
@@ -217,14 +258,49 @@ export class RecordedRun {
    * Injects a fault now. Must not be called while `runTo` is in progress. Drops the actions that were recorded for
    * later times. If the fault asks an agent for a change, resolves with its answer, which comes only when the run
    * continues.
+   * @throws HoldfastError HF_ARGUMENT if the recording could not be opened again with it; HF_NOT_FOUND for an unknown incident
    */
-  act(fault: Fault): Promise<unknown> {
+  act(fault: UserAction): Promise<unknown> {
+    if (this.actionCount >= mostActions) {
+      throw new HoldfastError(
+        'HF_ARGUMENT',
+        `a run ends after ${mostActions} actions: go back, or start a new cluster`,
+      );
+    }
+    const issue = action.safeParse(fault).error?.issues[0];
+    if (issue !== undefined) {
+      const cause = `${issue.path.join('.')} is invalid (${issue.message})`;
+      throw new HoldfastError('HF_ARGUMENT', `nothing was done, because the simulator could not save it: ${cause}`);
+    }
+    const answer = this.#perform(fault);
     this.#recording = { ...this.#recording, actions: this.#recording.actions.slice(0, this.#played) };
     this.#actions.push({ atMs: this.nowMs, fault });
-    this.#answer = Promise.resolve();
+    return answer;
+  }
+
+  #replay(fault: UserAction): void {
+    try {
+      void this.#perform(fault);
+    } catch (error) {
+      // An incident that a recording names may not exist in another release.
+      if (fault.kind !== 'acknowledge' || !(error instanceof HoldfastError)) throw error;
+    }
+  }
+
+  #perform(fault: UserAction): Promise<unknown> {
     this.#onFault(fault);
-    this.#injection.inject(fault);
-    return this.#answer;
+    if (fault.kind === 'ask') return this.#ask(fault.node, fault.command, fault.user);
+    if (fault.kind !== 'acknowledge') this.#injection.inject(fault);
+    else
+      this.incidentsOf(fault.node)?.acknowledge(fault.ids, { user: pageUser, node: this.world.node(fault.node).name });
+    return Promise.resolve();
+  }
+
+  #ask(nodeId: number, command: Command, user?: string): Promise<unknown> {
+    const answer = this.world.request(nodeId, command, user);
+    // It may be refused, as it was when it was recorded.
+    answer.catch(() => undefined);
+    return answer;
   }
 }
 

@@ -131,7 +131,7 @@ t.test('a file that is not a recording is refused with its first error', async (
   t.throws(() => parseRecording(wide), { code: 'HF_ARGUMENT', message: /it is not UTF-8 text: save it as UTF-8$/ });
   t.throws(() => parseRecording('{'), { code: 'HF_ARGUMENT', message: /it is not JSON/ });
   refused({ holdfastRecording: 0 }, /holdfastRecording is invalid/);
-  refused({ holdfastRecording: 2 }, /has format 2, which is newer/);
+  refused({ holdfastRecording: 3 }, /has format 3, which is newer/);
   refused({ nodes: ['a', 'a'] }, /two nodes have the same name/);
   refused({ actions: [{ atMs: 5, fault: { kind: 'explode', node: 1 } }] }, /actions\.0\.fault\.kind is invalid/);
   refused(

@@ -1,5 +1,9 @@
 /** The part of `node:timers/promises` that the agent uses, for browsers. */
 
+export function setTimeout<Value>(delayMs: number, value: Value): Promise<Value> {
+  return new Promise((resolve) => globalThis.setTimeout(() => resolve(value), delayMs));
+}
+
 export function setImmediate(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, 0));
+  return setTimeout(0, undefined);
 }

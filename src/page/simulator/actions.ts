@@ -1,10 +1,10 @@
 /** Describes what the user has done to the simulated cluster, for the log. */
 
 import { list } from '../../core/text.js';
-import type { Fault } from '../../sim/faults.js';
+import type { UserAction } from '../../sim/recording.js';
 
 /** Returns null for cluster changes, which the cluster logs itself. */
-export function deedOf(fault: Fault, nameOf: (nodeId: number) => string): string | null {
+export function describeAction(fault: UserAction, nameOf: (nodeId: number) => string): string | null {
   const names = 'nodes' in fault ? list(fault.nodes.map(nameOf)) : 'node' in fault ? nameOf(fault.node) : '';
   switch (fault.kind) {
     case 'power-on':

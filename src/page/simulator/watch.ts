@@ -9,21 +9,22 @@ import { managerInput } from '../../core/node/manager-turn.js';
 import type { Entry } from '../../core/protocol/messages.js';
 import { holdersOf, provedDead } from '../../core/state/cluster-state.js';
 import { nodeName } from '../../core/state/electorate.js';
-import type { Fault } from '../../sim/faults.js';
+import { mayRun, type ServiceState } from '../../core/state/service-states.js';
+import { rebootMs, type UserAction } from '../../sim/recording.js';
 import type { SimNode } from '../../sim/world/node.js';
 import type { Reset, TruthChange, WorldObserver } from '../../sim/world/options.js';
 import type { World } from '../../sim/world/world.js';
 import { isolationOf } from '../../status/isolation.js';
-import type { IsolationStatus, StatusReport } from '../../status/report.js';
-import { type Answers, accountOf, nodeAccount, servicesOf } from '../account.js';
-import type { Account, LogEntry, NodeView, OpenSpan, Phase, ServiceView, Start, View } from '../history.js';
-import { lateMs, mostEntries } from '../history.js';
+import type { IsolationStatus, LossReport, ServiceStatus, StatusReport } from '../../status/report.js';
+import { clusterVerdict } from '../../status/verdicts/cluster.js';
+import { type LogEntry, lateMs, mostEntries, type OpenSpan, type Phase, type Start } from '../history.js';
 import { shot } from '../text/fence-devices.js';
 import { label } from '../text/labels.js';
 import { isolationStates, withdrawn } from '../text/outage.js';
 import { fenced, storyOf } from '../text/story.js';
-import { deedOf } from './actions.js';
+import { describeAction } from './actions.js';
 import { isHeard, PowerFencing, powerPhaseOf } from './fence-devices.js';
+import type { SimulatedNode, SimulatedResource, SimulatorView } from './view.js';
 
 /** `look` must be called at least this often in simulated time, so that the timeline is accurate enough. */
 export const pollIntervalMs = 250;
@@ -46,6 +47,7 @@ export class Watch {
   /** The node on which each resource last ran. */
   readonly #hosts = new Map<string, number>();
   #world: World | null = null;
+  #rebootsAfterReset = true;
   #spans: OpenSpan[] = [];
   readonly #powerFencing = new PowerFencing(() => this.#nowMs - this.#beginMs);
   #starts: Start[] = [];
@@ -75,13 +77,14 @@ export class Watch {
       this.#note(this.#nowMs, 'error', null, null, `a safety rule is violated (${rule}): ${text}`),
   };
 
-  attach(world: World): void {
+  attach(world: World, rebootsAfterReset: boolean): void {
     this.#world = world;
+    this.#rebootsAfterReset = rebootsAfterReset;
   }
 
   /** Logs what the user has done. */
-  noteDone(fault: Fault): void {
-    const text = deedOf(fault, (nodeId) => this.#nameOf(nodeId));
+  noteDone(fault: UserAction): void {
+    const text = describeAction(fault, (nodeId) => this.#nameOf(nodeId));
     if (text !== null) this.#note(this.#nowMs, 'info', null, null, text);
   }
 
@@ -123,8 +126,11 @@ export class Watch {
     }
     const cutOff = isolationNow(node);
     if (cutOff?.kind === 'withdrawn') return provedDead(state, node.nodeId, node.bootId) ? 'proved' : 'ending';
-    // A power-cycled node runs nothing until it has rejoined.
-    if (!node.isWatchdogArmed) return this.#powerFencing.hasFenced(node, this.#attached) ? 'proved' : 'idle';
+    if (!node.isWatchdogArmed) {
+      // A node that has booted again runs nothing until it has rejoined.
+      const isOutside = this.#of(node.nodeId).phase === 'proved' && state.nodes[node.nodeId]?.bootId !== node.bootId;
+      return isOutside || this.#powerFencing.hasFenced(node, this.#attached) ? 'proved' : 'idle';
+    }
     if (cutOff?.kind === 'no-network' || cutOff?.kind === 'kept') return 'apart';
     const renewedMs = renewedAtMs(node, this.#nowMs);
     return renewedMs === null || this.#nowMs - renewedMs > lateMs ? 'ending' : 'held';
@@ -179,8 +185,11 @@ export class Watch {
     return [...this.#seen].flatMap(([nodeId, { phase }]) => (phase === 'lost' ? this.#nameOf(nodeId) : []));
   }
 
-  /** @param answers null if no agent is running */
-  view(answers: Answers | null, about: Pick<View, 'explanation' | 'configuration' | 'types'>): View {
+  /**
+   * @param status that of the best informed agent; null if none is running
+   * @param losses the forecasts for `lostNodes`
+   */
+  view(status: StatusReport | null, losses: readonly LossReport[]): SimulatorView {
     const world = this.#attached;
     const nowMs = this.#nowMs - this.#beginMs;
     const isRecent = (toMs: number | null): boolean => toMs === null || nowMs - toMs < keptMs;
@@ -188,62 +197,40 @@ export class Watch {
     this.#powerFencing.marks = this.#powerFencing.marks.filter(({ atMs }) => isRecent(atMs));
     this.#starts = this.#starts.filter(({ atMs }) => isRecent(atMs)).sort((a, b) => compareSids(a.sid, b.sid));
     const leader = world.leader();
-    const members = leader?.agent?.node.cluster?.replica.view?.members ?? [];
-    const { electorate, options } = world.state;
-    const voters = electorate?.nodes ?? [];
-    const present = voters.filter(({ nodeId }) => members.some((member) => member.nodeId === nodeId));
-    const status = answers?.status ?? null;
+    const services = this.#services(status);
     const facts = {
-      ...(answers === null ? this.#withoutAgents() : accountOf(answers, nowMs)),
       isLive: false,
-      silence: null,
-      isDisarmed: world.state.disarm !== null,
       nowMs,
       shared: {
         network: world.nodes.some(({ nodeId }) => world.hasNetwork(nodeId)),
         pulseDisk: world.pulseDisk !== null,
         bmcs: world.hasBmcs,
       },
-      leader: leader?.name ?? null,
       nodes: world.nodes.map((node) => this.#viewOf(node, leader, status)),
-      services: this.#services(status),
+      services,
       spans: this.#spans,
       marks: this.#powerFencing.marks,
       starts: this.#starts,
-    };
-    return {
-      ...facts,
-      votes: { present: present.reduce((sum, { votes }) => sum + votes, 0), expected: electorate?.expectedVotes ?? 0 },
       log: this.#log.slice(-mostEntries),
-      isAdmin: true,
-      options,
-      story: storyOf(facts),
-      ...about,
     };
-  }
-
-  #withoutAgents(): Account {
-    const { rules, groups } = this.#attached.state;
-    return {
-      ...{ cluster: null, local: null, mutedWarnings: 0 },
-      ...{ warnings: [], incidents: [], tasks: [], fenceDevices: [], losses: [] },
-      verdict: { mark: 'UNKNOWN', text: 'no agent is running' },
-      rules: Object.values(rules).map((rule) => ({ rule, dropped: null, warnings: [] })),
-      groups: Object.values(groups),
-    };
+    const verdict = status === null ? noAgent : clusterVerdict(status);
+    const cluster = { verdict, losses, hasLeader: leader !== null, isDisarmed: world.state.disarm !== null };
+    return { ...facts, story: storyOf({ ...facts, ...cluster }) };
   }
 
   /** Unlike an agent, the simulator sees where a resource truly runs. */
-  #services(status: StatusReport | null): ServiceView[] {
+  #services(status: StatusReport | null): SimulatedResource[] {
     const world = this.#attached;
     const { electorate, services } = world.state;
-    const reported = new Map(status === null ? [] : servicesOf(status).map((service) => [service.sid, service]));
+    const reported = new Map(status?.services.map((service) => [service.sid, service]));
     const nameOf = (nodeId: number | null): string | null =>
       nodeId === null || electorate === undefined ? null : nodeName(electorate, nodeId);
     return Object.values(services)
       .sort((a, b) => compareSids(a.sid, b.sid))
       .map(({ sid, state, requested, nodeId, targetId, order, group, reason, comment }) => {
-        const { arrivesOn = null, waitsFor, detail = state === 'error' ? reason : null } = reported.get(sid) ?? {};
+        const known = reported.get(sid);
+        const { waitsFor, detail = state === 'error' ? reason : null } = known ?? {};
+        const arrivesOn = known === undefined ? null : arrivalOf(known);
         const runsOn = world.where(sid)[0]?.name ?? null;
         return {
           ...{ sid, state, requested, group, comment, runsOn, waitsFor, detail, title: '' },
@@ -256,10 +243,10 @@ export class Watch {
       });
   }
 
-  #viewOf(node: SimNode, leader: SimNode | null, status: StatusReport | null): NodeView {
+  #viewOf(node: SimNode, leader: SimNode | null, status: StatusReport | null): SimulatedNode {
     const world = this.#attached;
     const { nodeId, name, up, agent, watchdog } = node;
-    const { phase } = this.#of(nodeId);
+    const { phase, reset } = this.#of(nodeId);
     const record = world.state.nodes[nodeId];
     const reported = status?.nodes.find((each) => each.nodeId === nodeId);
     const lease = agent?.node.cluster?.lease;
@@ -272,9 +259,12 @@ export class Watch {
     // This takes a while with many resources.
     const input = isLost || (phase === 'held' && !isHeard(node, world)) ? inputOf(leader) : null;
     const switching = powerPhaseOf(node, phase, input, world);
+    const isRebooting = this.#rebootsAfterReset && !up && !node.isHeldOff && reset?.bootId === node.bootId;
     return {
       nodeId,
       name,
+      resources: up ? node.running.size : this.#heldBy(nodeId),
+      bootsInMs: isRebooting ? Math.max(0, reset.atMs + rebootMs - world.nowMs) : null,
       state: switching === 'off' && up ? 'Being powered off' : this.#stateOf(node, leader),
       phase,
       lease: hasLease ? { leftMs: Math.max(0, leftMs), lengthMs: lease?.leaseMs ?? Math.max(1, leftMs) } : null,
@@ -295,13 +285,8 @@ export class Watch {
       switching,
       cutOff,
       maintenance: record?.maintenance ?? false,
-      staying: [],
-      // The story describes a broken watchdog in its own words.
-      isExposed: false,
+      staying: reported?.staying ?? [],
       isUnprotected: record?.unprotected ?? false,
-      powerOff: null,
-      details: [],
-      ...(status && reported && nodeAccount(reported, status)),
       hasLeft: agent?.node.cluster != null && agent.node.cluster.aside.state !== 'in',
       links: world.nodes
         .filter((other) => other !== node)
@@ -314,6 +299,11 @@ export class Watch {
     };
   }
 
+  #heldBy(nodeId: number): number {
+    const all = Object.values(this.#attached.state.services);
+    return all.filter((each) => each.nodeId === nodeId && mayRun(each.state)).length;
+  }
+
   #stateOf(node: SimNode, leader: SimNode | null): string {
     const record = this.#attached.state.nodes[node.nodeId];
     if (!node.up) return record?.fencedBootIds.includes(record.bootId) ? 'Fenced' : 'Off';
@@ -323,6 +313,7 @@ export class Watch {
     if (node.agent === null) return 'No agent';
     const isMember = leader?.agent?.node.cluster?.replica.view?.members.some(({ nodeId }) => nodeId === node.nodeId);
     // For some seconds after a failure, the others have no leader either.
+    if (!isMember && leader === null && node.cutSinceMs !== null) return 'No quorum';
     if (!isMember) return leader === null ? 'Online' : 'Not in the cluster';
     if (record?.maintenance) return 'In maintenance';
     return ['Online', node.options.isWitness && 'witness', node === leader && 'leader'].filter(Boolean).join(', ');
@@ -344,6 +335,14 @@ export class Watch {
     this.#seen.set(nodeId, seen);
     return seen;
   }
+}
+
+const noAgent = { mark: 'UNKNOWN', text: 'no agent is running' } as const;
+
+/** Returns the node that is starting a resource, or to which it is being moved. */
+function arrivalOf({ state, running, isUnknown, node, target }: ServiceStatus): string | null {
+  if (state === 'started' && !running && !isUnknown) return node;
+  return mayRun(state as ServiceState) ? target : null;
 }
 
 const changes = {

@@ -2,7 +2,8 @@
 
 import { list, plural } from '../../core/text.js';
 import type { IsolationStatus } from '../../status/report.js';
-import type { NodeView, Story } from '../history.js';
+import type { NodeView } from '../history.js';
+import type { SimulatedNode, Story } from '../simulator/view.js';
 import { label } from './labels.js';
 import { seconds } from './times.js';
 
@@ -26,13 +27,12 @@ export function endOf({ cutOff, lease }: NodeView): { readonly inMs: number; rea
 }
 
 /** Returns null if some nodes hear each other, or if no node is left that could survive. */
-export function aboutOutage(nodes: readonly NodeView[]): Story | null {
-  const isDown = nodes.length > 1 && nodes.every(({ works }) => works?.network === false);
+export function aboutOutage(nodes: readonly SimulatedNode[]): Story | null {
+  const isDown = nodes.length > 1 && nodes.every(({ works }) => !works.network);
   if (!isDown && !nodes.some(({ cutOff }) => cutOff?.kind === 'no-network')) return null;
-  // In a live cluster, this node knows no lease but its own.
   const living = nodes.filter(({ lease }) => lease !== null);
   if (living.length === 0) return null;
-  const isSaved = ({ cutOff, phase, pulseDisk }: NodeView): boolean =>
+  const isSaved = ({ cutOff, phase, pulseDisk }: SimulatedNode): boolean =>
     cutOff?.kind === 'no-network' || (cutOff === null && phase !== 'ending' && pulseDisk === 'works');
   const doomed = living.filter((node) => !isSaved(node));
   const offer = { lead: 'To end this,', text: 'repair the switch', part: 'switch' } as const;

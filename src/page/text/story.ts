@@ -1,9 +1,10 @@
-/** Describes in one sentence what is happening in the cluster, and what comes next. */
+/** Describes in one sentence what is happening in the simulated cluster, and what comes next. */
 
-import { capitalized, counted, durationText, list, plural } from '../../core/text.js';
-import type { LossReport, StatusReport } from '../../status/report.js';
-import { runningText } from '../../status/verdicts/cluster.js';
-import type { Account, NodeView, Offer, ServiceView, Silence, Span, Start, Story } from '../history.js';
+import { capitalized, counted, list, plural } from '../../core/text.js';
+import type { LossReport } from '../../status/report.js';
+import type { ClusterVerdict } from '../../status/verdicts/cluster.js';
+import type { Span, Start } from '../history.js';
+import type { Offer, SimulatedNode, SimulatedResource, SimulatorView, Story } from '../simulator/view.js';
 import { isBeingPowerFenced, shot } from './fence-devices.js';
 import { label } from './labels.js';
 import { aboutIsolation, aboutOutage, withdrawn } from './outage.js';
@@ -12,17 +13,12 @@ import { seconds } from './times.js';
 /** The cause on the timeline when enough nodes have waited for a lost one. */
 export const fenced = label('fenced');
 
-interface Facts extends Pick<Account, 'cluster' | 'local' | 'verdict' | 'losses'> {
-  readonly isLive: boolean;
-  readonly silence: Silence | null;
+interface Facts extends Omit<SimulatorView, 'story'> {
+  readonly verdict: ClusterVerdict;
+  /** The forecasts for the lost nodes. */
+  readonly losses: readonly LossReport[];
   readonly isDisarmed: boolean;
-  readonly shutdown?: StatusReport['shutdown'];
-  readonly nowMs: number;
-  readonly leader: string | null;
-  readonly nodes: readonly NodeView[];
-  readonly services: readonly ServiceView[];
-  readonly spans: readonly Span[];
-  readonly starts: readonly Start[];
+  readonly hasLeader: boolean;
 }
 
 /**
@@ -30,24 +26,13 @@ interface Facts extends Pick<Account, 'cluster' | 'local' | 'verdict' | 'losses'
  * is well only if there is nothing else to report, and the verdict of the status agrees.
  */
 export function storyOf(view: Facts): Story {
-  if (view.silence !== null) return aboutSilence(view.silence, view);
-  const story = mainStory(view);
-  // The page cannot inject or repair faults in a live cluster.
-  return view.isLive ? { ...story, offer: null } : story;
-}
-
-function mainStory(view: Facts): Story {
   const { nodes, services } = view;
   const outage = aboutOutage(nodes);
   if (outage !== null) return outage;
-  // Nodes that are off are expected then, and so is the lack of quorum.
-  const isCalm = !nodes.some(({ phase }) => phase === 'ending');
-  if (view.shutdown !== undefined && isCalm) return aboutShutdown(view.shutdown, services);
   // A single node needs no other.
-  const isIsolated = (node: NodeView): boolean =>
+  const isIsolated = (node: SimulatedNode): boolean =>
     node.phase === 'held' && brokenPart(node) !== null && nodes.length > 1;
-  const isEnding = ({ phase, cutOff }: NodeView): boolean =>
-    phase === 'ending' || phase === 'apart' || (view.isLive && cutOff?.kind === 'withdrawn');
+  const isEnding = ({ phase }: SimulatedNode): boolean => phase === 'ending' || phase === 'apart';
   const ending = nodes.find(isEnding) ?? nodes.find(isIsolated);
   if (ending !== undefined) return aboutEnding(ending, view);
   const lost = nodes.find(({ phase }) => phase === 'lost');
@@ -55,20 +40,20 @@ function mainStory(view: Facts): Story {
   if (view.isDisarmed) {
     return plainStory('The cluster is disarmed: nothing is fenced or recovered', "Run 'holdfast arm' to rearm it.");
   }
-  if (view.leader === null) return aboutNoLeader(view);
+  if (!view.hasLeader) return aboutNoLeader(view);
   const full = nodes.find(({ staying }) => staying.length > 0);
   if (full !== undefined) return aboutFull(full);
   const moving = services.filter(({ state }) => state === 'migrate' || state === 'relocate');
   const failed = services.filter(({ state }) => state === 'error');
   if (moving.length > 0 && failed.length === 0)
     return plainStory(`${names(moving)} ${plural(moving.length, 'is', 'are')} moving to another node`);
-  const gone = nodes.find(({ phase }) => phase === 'proved');
+  const gone = lastProved(view);
   const waiting = services.filter(isWaiting);
   if (waiting.length > 0) return aboutWaiting(waiting, gone, view);
   if (failed.length > 0) return aboutFailed(failed);
   if (gone !== undefined) return aboutGone(gone, view);
-  const isPowerCycling = ({ switching }: NodeView): boolean => switching === 'off' || switching === 'on';
-  const absent = nodes.find((node) => isPowerCycling(node) || brokenPart(node) !== null || node.isUnreachable === true);
+  const isPowerCycling = ({ switching }: SimulatedNode): boolean => switching === 'off' || switching === 'on';
+  const absent = nodes.find((node) => isPowerCycling(node) || brokenPart(node) !== null);
   if (absent !== undefined) return aboutAbsent(absent);
   for (const node of nodes) {
     const damage = aboutDamage(node, services);
@@ -92,42 +77,33 @@ function mainStory(view: Facts): Story {
   };
 }
 
-/** Counts the resources that should run. */
-function countOf(services: readonly ServiceView[]): string {
-  const wanted = services.filter(({ requested }) => requested === 'started');
-  return runningText(wanted.length, wanted.filter(({ runsOn, isMissing }) => isMissing || runsOn === null).length);
+/** Returns the node that was the last to be proved to run nothing, of those that still do. */
+function lastProved({ nodes, spans }: Pick<Facts, 'nodes' | 'spans'>): SimulatedNode | undefined {
+  const last = spans.findLast(({ phase, toMs }) => phase === 'proved' && toMs === null);
+  return nodes.find(({ nodeId }) => nodeId === last?.nodeId);
 }
 
-function aboutShutdown(phase: NonNullable<Facts['shutdown']>, services: readonly ServiceView[]): Story {
-  if (phase === 'starting') return plainStory(`The cluster is starting: ${countOf(services)}`);
-  const left = services.filter(({ runsOn, requested }) => runsOn !== null && requested !== 'ignored');
-  const more = 'Nothing starts or fails over until the cluster is started again.';
-  if (phase === 'stopping') return plainStory('The cluster is shutting down', more);
-  const except = left.length === 0 ? '' : `, but ${names(left)} may still be running`;
-  return plainStory(`The cluster is shut down${except}`, more);
-}
-
-function aboutSilence({ ageMs, why }: Silence, { local, cluster }: Facts): Story {
-  const headline = `No answer from ${local ?? 'the agent'} for ${durationText(ageMs)}: the state of ${cluster === null ? 'the cluster' : `cluster ${cluster}`} is unknown`;
-  return plainStory(headline, `Below is the last known state. ${why}`);
+/** Returns the node whose failover is in progress, or else the last that has ended. */
+export function failingNode(view: Pick<Facts, 'nodes' | 'spans'>): SimulatedNode | undefined {
+  return view.nodes.find(({ phase }) => phase === 'ending' || phase === 'lost') ?? lastProved(view);
 }
 
 /** Describes a node that cannot be evacuated. */
-function aboutFull({ name, staying }: NodeView): Story {
+function aboutFull({ name, staying }: SimulatedNode): Story {
   const [first] = staying;
   const others = staying.length - 1;
   const rest = others === 0 ? '' : `, nor can ${counted(others, 'other')}`;
   return plainStory(
     `${name} cannot be evacuated: ${first?.sid} cannot leave, because ${first?.reason}${rest}`,
-    others === 0 ? '' : `Select ${name} to see all of them.`,
+    others === 0 ? '' : `The page of ${name} has all of them.`,
   );
 }
 
 /** A reason that is longer than this does not fit into a headline. */
 const longestReason = 80;
 
-function aboutFailed(failed: readonly ServiceView[]): Story {
-  if (failed.length > 1) return plainStory(`${names(failed)} are in error`, 'Select one of them to see the reason.');
+function aboutFailed(failed: readonly SimulatedResource[]): Story {
+  if (failed.length > 1) return plainStory(`${names(failed)} are in error`, 'The list of resources has the reasons.');
   const reason = failed[0]?.detail ?? 'the reason is unknown';
   const headline = `${names(failed)} is in error`;
   return reason.length > longestReason
@@ -149,18 +125,6 @@ function aboutProblems({ nodes, services, verdict }: Facts): Story | null {
     if (here.length > 0)
       return plainStory(`${node.name} is in maintenance, but ${names(here)} still ${verb(here, 'run')} there`);
   }
-  const exposed = nodes.filter(({ isExposed }) => isExposed);
-  if (exposed.length > 0) {
-    const who = few(
-      exposed.map(({ name }) => name),
-      'nodes',
-    );
-    const more = 'If such a node is lost, nothing guarantees that it is reset.';
-    return plainStory(
-      `${capitalized(countOf(services))}, but ${who} ${plural(exposed.length, 'is', 'are')} not protected`,
-      more,
-    );
-  }
   return verdict.mark === 'OK' ? null : plainStory(capitalized(verdict.text));
 }
 
@@ -169,14 +133,14 @@ function plainStory(headline: string, more = ''): Story {
 }
 
 /** Describes a node that is up and has lost nothing, but is not in the cluster. */
-function aboutAbsent(node: NodeView): Story {
+function aboutAbsent(node: SimulatedNode): Story {
   const { name, nodeId, hasLeft, switching } = node;
   const part = brokenPart(node);
   if (switching === 'off' || switching === 'on') {
     return plainStory(`${name} is being powered ${switching} by its fence device`);
   }
   if (hasLeft)
-    return plainStory(`${name} has left the cluster, because its links are bad`, 'Select it to repair them.');
+    return plainStory(`${name} has left the cluster, because its links are bad`, 'Repair them under its other faults.');
   return {
     headline: part === null ? `${name} is not in the cluster` : reasons[part](name),
     more: '',
@@ -185,8 +149,10 @@ function aboutAbsent(node: NodeView): Story {
 }
 
 /** Explains a watchdog or disk failure, which would otherwise go unnoticed. */
-function aboutDamage({ name, nodeId, works, bmc }: NodeView, services: readonly ServiceView[]): Story | null {
-  if (works === null) return null;
+function aboutDamage(
+  { name, nodeId, works, bmc }: SimulatedNode,
+  services: readonly SimulatedResource[],
+): Story | null {
   const here = services.filter(({ runsOn }) => runsOn === name);
   if (!works.watchdog && here.length > 0) {
     const headline =
@@ -207,7 +173,7 @@ function aboutDamage({ name, nodeId, works, bmc }: NodeView, services: readonly 
   };
 }
 
-function aboutEnding(node: NodeView, view: Facts): Story {
+function aboutEnding(node: SimulatedNode, view: Facts): Story {
   const { name, nodeId, lease } = node;
   const broken = node.hasLeft ? null : brokenPart(node);
   const why = node.hasLeft
@@ -246,7 +212,7 @@ function aboutEnding(node: NodeView, view: Facts): Story {
 }
 
 /** Explains why the others have to wait for a node that has a fence device; empty if it has none. */
-function silentDevice({ switching }: NodeView): string {
+function silentDevice({ switching }: SimulatedNode): string {
   return switching === 'fails' ? 'Its fence device does not answer. ' : '';
 }
 
@@ -267,49 +233,37 @@ const remedies: Readonly<Record<Reach, (name: string) => string>> = {
 };
 
 /** Returns the first broken part without which a node cannot be in the cluster. */
-function brokenPart({ works }: NodeView): Reach | null {
-  if (works === null) return null;
+function brokenPart({ works }: SimulatedNode): Reach | null {
   return (['power', 'network', 'corosync', 'agent'] as const).find((part) => !works[part]) ?? null;
 }
 
-function bringBack(node: NodeView): Offer | null {
+function bringBack(node: SimulatedNode): Offer | null {
   const { name, nodeId } = node;
   const part = brokenPart(node);
   return part && { lead: 'Bring it back:', text: remedies[part](name), part, nodeId };
 }
 
-function aboutLost(node: NodeView, view: Facts): Story {
+function aboutLost(node: SimulatedNode, view: Facts): Story {
   const { name, takeoverInMs, isUnprotected } = node;
-  const state = `${name} is ${view.isLive ? 'unreachable' : 'off'}`;
+  const state = `${name} is off`;
   const offer = bringBack(node);
-  const had = view.services.filter((service) => service.node === name && (view.isLive || service.runsOn === null));
+  const had = view.services.filter((service) => service.node === name && service.runsOn === null);
   const what = had.length === 0 ? 'its resources' : names(had);
-  if (node.isSuspended) {
-    const more = 'It would run them again if it were resumed, so its hypervisor has to power it off first.';
-    return plainStory(`${name} is suspended, and ${what} ${verb(had, 'wait')} until it is off`, more);
-  }
   const loss = view.losses.find((each) => each.node === name);
-  if (isBeingPowerFenced(node)) {
-    if (!view.isLive) return failover(state, loss, 'soon', 'Its fence device has to confirm first that it is off.');
-    const otherwise = takeoverInMs === null ? '' : ` If it cannot, that takes ${seconds(takeoverInMs)}.`;
-    return failover(state, loss, 'as soon as it is off', `Its fence device is powering it off.${otherwise}`);
-  }
+  if (isBeingPowerFenced(node))
+    return failover(state, loss, 'soon', 'Its fence device has to confirm first that it is off.');
   if (isUnprotected) {
-    const remedy = ` If it is powered off, run 'holdfast confirm-off ${name}' to start them elsewhere.`;
-    const more = `It had no working watchdog, so nothing can prove that it is off.${view.isLive ? remedy : ''}`;
+    const more = 'It had no working watchdog, so nothing can prove that it is off.';
     return { headline: `${state}, and ${what} ${verb(had, 'wait')} until it is back`, more, offer };
   }
-  if (takeoverInMs === null && view.leader === null) {
+  if (takeoverInMs === null && !view.hasLeader) {
     const story = aboutNoLeader(view);
     return { ...story, headline: `${state}. ${story.headline}` };
   }
-  // The manager has not noticed it yet, which takes some time with a quorum device.
-  if (takeoverInMs === null && node.isUnreachable === false)
-    return plainStory(state, 'The failover has to wait until the quorum is confirmed.');
   if (takeoverInMs === null) {
     return { headline: `${state}, and too few other nodes are left for a failover`, more: '', offer };
   }
-  const more = `${silentDevice(node)}The other nodes cannot see ${view.isLive ? 'whether it is still running' : 'that it is off'}. They wait until its watchdog must have reset it.`;
+  const more = `${silentDevice(node)}The other nodes cannot see that it is off. They wait until its watchdog must have reset it.`;
   return { ...failover(state, loss, `in ${seconds(takeoverInMs)}`, more), offer };
 }
 
@@ -339,7 +293,7 @@ const proofs: Readonly<Record<string, string>> = {
   [withdrawn]: 'It is isolated, and has reported that over the heartbeat disk.',
 };
 
-function aboutWaiting(waiting: readonly ServiceView[], gone: NodeView | undefined, { spans }: Facts): Story {
+function aboutWaiting(waiting: readonly SimulatedResource[], gone: SimulatedNode | undefined, { spans }: Facts): Story {
   const start = `${names(waiting)} ${verb(waiting, 'start')}`;
   const proof = proofs[spans.findLast(({ nodeId }) => nodeId === gone?.nodeId)?.cause ?? ''];
   // Without such a reason, it is about to start.
@@ -350,18 +304,15 @@ function aboutWaiting(waiting: readonly ServiceView[], gone: NodeView | undefine
   return plainStory(`${gone.name} no longer runs anything, so ${start} on other nodes`, proof);
 }
 
-function aboutGone(gone: NodeView, { spans, starts }: Facts): Story {
+function aboutGone(gone: SimulatedNode, { spans, starts }: Facts): Story {
   const { name, nodeId } = gone;
   const offer = bringBack(gone);
   const proved = spans.findLast((span) => span.nodeId === nodeId && span.phase === 'proved');
   const headline = proved === undefined ? null : takeover(proved, name, spans, starts);
   if (headline === null) {
-    const isIsolated = proved?.cause === withdrawn;
-    return {
-      headline: isIsolated ? `${name} is isolated, and runs nothing` : reasons[brokenPart(gone) ?? 'power'](name),
-      more: '',
-      offer,
-    };
+    if (proved?.cause === withdrawn) return { headline: `${name} is isolated, and runs nothing`, more: '', offer };
+    const part = brokenPart(gone);
+    return { headline: part === null ? `${name} is not in the cluster` : reasons[part](name), more: '', offer };
   }
   const more = proved?.cause === shot ? 'Its fence device had powered it off.' : '';
   return { headline, more, offer };
@@ -372,6 +323,8 @@ function takeover(proved: Span, name: string, spans: readonly Span[], starts: re
   const { nodeId, fromMs, cause } = proved;
   const taken = starts.filter(({ fromId, provedMs }) => fromId === nodeId && provedMs === fromMs);
   if (taken.length === 0 || proofs[cause] === undefined) return null;
+  // After a later outage, the time would be taken for that one's.
+  if (spans.some((span) => span.phase === 'lost' && span.fromMs > fromMs)) return null;
   const sids = [...new Set(taken.map(({ sid }) => sid))];
   const before = spans.filter((span) => span.fromMs <= fromMs);
   const tookMs = Math.max(...taken.map(({ atMs }) => atMs)) - (spansOfLoss(nodeId, before)[0]?.fromMs ?? 0);
@@ -391,11 +344,7 @@ function aboutPowerFencing({ nodes, spans, starts, nowMs }: Facts): string {
   return text === null ? '' : `${text}. Its fence device had power-cycled it.`;
 }
 
-function aboutNoLeader({ nodes, isLive, local }: Facts): Story {
-  if (isLive) {
-    const more = 'It cannot see what the other nodes do. They may continue without it, so ask another node.';
-    return plainStory(`${local ?? 'This node'} is not part of a quorate cluster`, more);
-  }
+function aboutNoLeader({ nodes, services }: Facts): Story {
   const broken = nodes.flatMap((node) => {
     const part = brokenPart(node);
     return part === null ? [] : [{ node, part }];
@@ -405,15 +354,18 @@ function aboutNoLeader({ nodes, isLive, local }: Facts): Story {
     const able = nodes.filter((node) => brokenPart(node) === null).map(({ name }) => name);
     return plainStory(`${few(able, 'nodes')} ${plural(able.length, 'is', 'are')} electing a new leader`);
   }
-  const { node, part } = first;
+  // A node that is booting needs no help.
+  const { node, part } = broken.find((each) => each.node.bootsInMs === null) ?? first;
+  const waiting = services.filter(isWaiting);
+  const wait = waiting.length === 0 ? '' : `${names(waiting)} ${verb(waiting, 'wait')} until more nodes are back. `;
   return {
     headline: 'No partition has more than half of the votes, so there is no quorum',
-    more: 'Nothing can be started twice now, but nothing can be recovered either.',
+    more: `${wait}Nothing can be started twice now, but nothing can be recovered either.`,
     offer: { lead: 'To continue,', text: remedies[part](node.name), part, nodeId: node.nodeId },
   };
 }
 
-function isWaiting({ state, requested, runsOn }: ServiceView): boolean {
+function isWaiting({ state, requested, runsOn }: SimulatedResource): boolean {
   if (requested !== 'started' || runsOn !== null) return false;
   return ['request_start', 'request_start_balance', 'started', 'recovery', 'fence'].includes(state);
 }
@@ -425,7 +377,14 @@ function verb(subjects: readonly unknown[], infinitive: string): string {
 /** Returns a node's spans since it stopped renewing its lease, or was powered off. */
 export function spansOfLoss(nodeId: number, spans: readonly Span[]): readonly Span[] {
   const own = spans.filter((span) => span.nodeId === nodeId);
-  return own.slice(own.findLastIndex(({ phase }) => phase === 'held' || phase === 'apart') + 1);
+  // An idle node has no span, so a gap also separates two outages.
+  const isBefore = ({ phase, toMs }: Span, at: number): boolean => {
+    const next = own[at + 1];
+    return (
+      phase === 'held' || phase === 'apart' || (next !== undefined && (phase === 'proved' || toMs !== next.fromMs))
+    );
+  };
+  return own.slice(own.findLastIndex(isBefore) + 1);
 }
 
 function names(services: readonly { readonly sid: string }[]): string {

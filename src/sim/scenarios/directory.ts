@@ -1,5 +1,6 @@
 /** Reads a scenario from a working directory of Proxmox VE's simulator. */
 
+import { existsSync, statSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import type { z } from 'zod';
@@ -46,19 +47,39 @@ type Configured = z.infer<typeof services>;
 
 /** @throws HoldfastError HF_ARGUMENT that names the file and the place, if a file is missing or malformed */
 export async function readScenario(directory: string): Promise<Scenario> {
-  return new Reader(directory).read();
+  return new Reader(directory, false).read();
 }
+
+/**
+ * Reads only the cluster, from a directory that may be one of Proxmox VE's interactive simulator. That needs neither
+ * commands nor nodes, and keeps its state in `status/`. Resolves with null if the directory describes no cluster.
+ * @throws HoldfastError HF_ARGUMENT that names the file and the place, if a file is malformed
+ */
+export async function readCluster(directory: string): Promise<Scenario | null> {
+  const places = ['hardware_status', 'service_config'].flatMap((file) => [file, join(stateDirectory, file)]);
+  return places.some((file) => existsSync(join(directory, file))) ? new Reader(directory, true).read() : null;
+}
+
+const stateDirectory = 'status';
+/** Proxmox VE's simulator has these nodes unless it is given others. */
+const defaultHosts = hardware.parse({ node1: {}, node2: {}, node3: {} });
 
 class Reader {
   readonly #directory: string;
+  readonly #isInteractive: boolean;
   readonly #notes: string[] = [];
+  /** The files that were found only in `status/`. */
+  readonly #inState = new Set<string>();
 
-  constructor(directory: string) {
+  constructor(directory: string, isInteractive: boolean) {
     this.#directory = directory;
+    this.#isInteractive = isInteractive;
   }
 
   async read(): Promise<Scenario> {
-    const hosts = await this.#json('hardware_status', hardware, null);
+    const hosts = await this.#json('hardware_status', hardware, this.#isInteractive ? defaultHosts : null);
+    if (hosts === defaultHosts)
+      this.#notes.push('hardware_status: there is none, so the nodes are node1, node2 and node3');
     const nodeIds = nodeIdsOf(Object.keys(hosts));
     if (nodeIds.size === 0 || nodeIds.size > limits.nodes) {
       throw this.#problem('hardware_status', `it must have 1 to ${limits.nodes} nodes, not ${nodeIds.size}`);
@@ -69,7 +90,9 @@ class Reader {
     const status = await this.#json('manager_status', managerStatus, { service_status: {}, node_request: {} });
     const loads = await this.#loads();
     const initial = await this.#state(nodeIds, configured, status, loads);
-    const commands = await this.#commands(nodeIds, loads, initial.options.scheduler !== 'basic');
+    const commands = this.#isInteractive
+      ? []
+      : await this.#commands(nodeIds, loads, initial.options.scheduler !== 'basic');
     const nodes = await Promise.all([...nodeIds].map(([name, nodeId]) => this.#node(name, nodeId, hosts[name])));
     return {
       name: basename(resolve(this.#directory)),
@@ -209,18 +232,36 @@ class Reader {
     otherwise: z.infer<Schema> | null,
   ): Promise<z.infer<Schema>> {
     const text = await this.#text(file);
-    if (text !== null && text.trim() !== '') return parseScenarioJson(this.#directory, file, text, schema);
+    if (text !== null && text.trim() !== '')
+      return parseScenarioJson(this.#directory, this.#placeOf(file), text, schema);
     if (otherwise !== null) return otherwise;
     const what = text === null ? 'is missing' : 'is empty';
     throw this.#problem(file, `it ${what}: write it, or create a new directory with 'holdfast simulate --init'`);
   }
 
-  #text(file: string): Promise<string | null> {
-    return readScenarioText(this.#directory, file);
+  async #text(file: string): Promise<string | null> {
+    const text = await readScenarioText(this.#directory, file);
+    if (
+      !this.#isInteractive ||
+      !statSync(join(this.#directory, stateDirectory), { throwIfNoEntry: false })?.isDirectory()
+    )
+      return text;
+    const state = await readScenarioText(this.#directory, join(stateDirectory, file));
+    if (text === null && state !== null) this.#inState.add(file);
+    // Proxmox VE's simulator also starts from the upper file. Only resources are worth a note, because its user adds them.
+    if (file === 'service_config' && text !== null && state !== null && text !== state)
+      this.#notes.push(`${stateDirectory}/${file}: it is ignored, because ${file} exists: remove that to use this one`);
+    return text ?? state;
+  }
+
+  /** @param place a file, perhaps with a line after a colon */
+  #placeOf(place: string): string {
+    const [file = ''] = place.split(':');
+    return this.#inState.has(file) ? join(stateDirectory, place) : place;
   }
 
   #problem(place: string, text: string): HoldfastError {
-    return fileProblem(this.#directory, place, text);
+    return fileProblem(this.#directory, this.#placeOf(place), text);
   }
 }
 

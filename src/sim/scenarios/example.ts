@@ -49,7 +49,7 @@ Commands:
     "vm:103": { "node": "node2", "state": "started" },
     "vm:104": { "node": "node2", "state": "started" },
     "vm:105": { "node": "node3", "state": "started" },
-    "vm:106": { "node": "node3", "state": "stopped" }
+    "vm:106": { "node": "node3", "state": "started" }
 }
 `,
   rules_config: `resource-affinity: databases-apart

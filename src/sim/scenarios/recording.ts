@@ -6,7 +6,7 @@ import { type Recording, startingWith } from '../recording.js';
 import type { Scenario } from './run.js';
 
 /** The scenario's commands are left out, because in the page it is the user who acts. */
-export function recordingOf({ nodes, initial }: Scenario): Recording {
+export function recordingOf({ nodes, initial, loads }: Scenario): Recording {
   // The nodes of a recording are numbered from 1.
   const idOf = (nodeId: number | null): number => nodes.findIndex((node) => node.nodeId === nodeId) + 1;
   const commands: Command[] = [
@@ -24,7 +24,19 @@ export function recordingOf({ nodes, initial }: Scenario): Recording {
   ];
   const capacities = nodes.map(({ load: { cpus, memoryBytes } }) => ({ cpus, memoryBytes }));
   const names = nodes.map(({ name }) => name);
-  return { ...startingWith(1, names, commands), capacities };
+  const isWeighed = initial.options.scheduler !== 'basic';
+  return { ...startingWith(1, names, commands), capacities, ...(isWeighed && { loads: Object.fromEntries(loads) }) };
+}
+
+/** Returns a note on each thing that a recording cannot begin with. */
+export function omissionsOf({ initial, locks }: Scenario): string[] {
+  const failed = Object.values(initial.services).filter(({ state }) => state === 'error');
+  return [
+    ...failed.map(
+      ({ sid }) => `manager_status: ${sid} is in error, but begins without it: make its starts fail in the page`,
+    ),
+    ...[...locks.keys()].map((sid) => `service_config: ${sid} is locked, but the page has no locks`),
+  ];
 }
 
 function dependenciesFirst({ services }: ClusterState): ServiceRecord[] {

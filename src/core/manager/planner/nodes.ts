@@ -146,9 +146,10 @@ function unavailability(record: NodeRecord, input: ManagerInput, stuckSid: strin
   if (unheard.has(nodeId)) return { reason: 'has not reported yet' };
   if (heartbeat === undefined) return { reason: 'is unreachable', remedy: `bring back ${name}` };
   if (heartbeat.lrm.awaitsReboot) return { reason: 'was declared fenced', remedy: `reboot ${name}` };
-  if (record.state !== 'online' || record.bootId !== heartbeat.bootId)
-    return { reason: 'is still joining the cluster' };
   const { leaving, canRun } = heartbeat.lrm;
+  // A node that shuts down is still heard for some seconds after it has released its resources.
+  if (record.state !== 'online' || record.bootId !== heartbeat.bootId)
+    return { reason: leaving ? 'is shutting down' : 'is still joining the cluster' };
   const remedy = `fix ${name}`;
   // With an earlier log, such a node could get a lease from a quorum device, for which the forced votes do not wait.
   if (electorate.isForced && votesOf(electorate, [nodeId]) === 0)
