@@ -1,11 +1,26 @@
 /** The simulator behind the page: how it describes a failover, and how it applies the user's actions. */
 
 import t from 'tap';
+import type { Reads } from '../../src/api/answers.js';
+import { HoldfastError } from '../../src/core/errors.js';
 import { Simulation } from '../../src/page/simulator/simulation.js';
 import { lifeOf } from '../../src/page/text/node-events.js';
-import { newRecording } from '../../src/sim/recording.js';
+import { newRecording, parseRecording, rebootMs } from '../../src/sim/recording.js';
 
 const open = () => Simulation.open(newRecording(1));
+
+function read<Path extends keyof Reads>(simulation: Simulation, path: Path, name = ''): Promise<Reads[Path]> {
+  return simulation.request({ method: 'GET', path: path.replace(/\{\w+\}/, name) }) as Promise<Reads[Path]>;
+}
+
+const post = (simulation: Simulation, path: string, body: unknown = {}) =>
+  simulation.request({ method: 'POST', path, body });
+
+/** Makes a change, and lets time pass for it. */
+async function change(simulation: Simulation, path: string, body: unknown = {}, ms = 5_000): Promise<unknown> {
+  const [answer] = await Promise.all([post(simulation, path, body), simulation.advance(ms)]);
+  return answer;
+}
 
 /** Advances time until the headline matches. */
 async function until(simulation: Simulation, headline: RegExp): Promise<void> {
@@ -90,7 +105,7 @@ t.test('in a total network outage, a heartbeat disk decides whether the resource
     [1, 2, 3].map(() => ({ phase: 'apart', state: 'No network, still running' })),
   );
   t.match(
-    simulation.view({ sid: 'vm:103', node: null }).explanation?.sentences[0],
+    (await read(simulation, '/v1/resources/{sid}/explanation', 'vm:103')).sentences[0],
     /^NO NETWORK between the nodes .* check the switches\.$/,
   );
   t.strictSame(phasesOf(simulation, 3, cutMs - 2_000), [['apart', 'network cut']]);
@@ -207,30 +222,27 @@ t.test('changes are applied as a real agent would, and refused with its messages
   const simulation = await open();
   const rule = { resources: ['vm:200'], nodes: [{ name: 'node2', priority: 0 }], affinity: 'positive' } as const;
   const changes = [
-    simulation.change({ path: '/v1/resources', name: '', body: { sid: 'vm:200' } }),
-    simulation.change({ path: '/v1/rules', name: '', body: { id: 'r1', type: 'node-affinity', ...rule } }),
+    post(simulation, '/v1/resources', { sid: 'vm:200' }),
+    post(simulation, '/v1/rules', { id: 'r1', type: 'node-affinity', ...rule }),
   ];
   await simulation.advance(15_000);
   await Promise.all(changes);
-  const added = simulation.view();
-  t.match(added.services.at(-1), { sid: 'vm:200', runsOn: 'node2' });
-  t.match(added.rules, [{ rule: { id: 'r1', ...rule }, dropped: null }]);
-  await t.rejects(simulation.change({ path: '/v1/resources', name: '', body: { sid: 'vm:200', comment: 'other' } }), {
-    code: 'HF_EXISTS',
-  });
-  const twoNames = simulation.change({ path: '/v1/resources', name: '', body: { sid: 'vm:201 vm:202' } });
-  await t.rejects(twoNames, { code: 'HF_ARGUMENT', message: /^the name "vm:201 vm:202" must be written TYPE:NAME/ });
+  t.match(simulation.view().services.at(-1), { sid: 'vm:200', runsOn: 'node2' });
+  t.match((await read(simulation, '/v1/rules')).rules, [{ rule: { id: 'r1', ...rule }, dropped: null }]);
+  await t.rejects(post(simulation, '/v1/resources', { sid: 'vm:200', comment: 'other' }), { code: 'HF_EXISTS' });
+  const twoNames = post(simulation, '/v1/resources', { sid: 'vm:201 vm:202' });
+  await t.rejects(twoNames, { code: 'HF_ARGUMENT', message: /must be written TYPE:NAME.*"vm:201 vm:202"/ });
+  for (const id of ['web on node1', '101-home'])
+    await t.rejects(change(simulation, '/v1/rules', { id, type: 'node-affinity', ...rule }), {
+      code: 'HF_ARGUMENT',
+      message: /^id must/,
+    });
+  t.strictSame(parseRecording(JSON.stringify(simulation.recording)), simulation.recording);
 
-  const maintenance = simulation.change({
-    path: '/v1/nodes/{node}/maintenance',
-    name: 'node1',
-    body: { enabled: true },
-  });
-  await simulation.advance(30_000);
-  await maintenance;
+  await change(simulation, '/v1/nodes/node1/maintenance', { enabled: true }, 30_000);
   t.match(simulation.view().nodes[0], { state: 'In maintenance' });
   t.notOk(simulation.view().services.some(({ runsOn }) => runsOn === 'node1'));
-  t.match(simulation.view({ sid: 'vm:200', node: null }).explanation, { sid: 'vm:200', node: 'node2' });
+  t.match(await read(simulation, '/v1/resources/{sid}/explanation', 'vm:200'), { sid: 'vm:200', node: 'node2' });
 });
 
 t.test('going back undoes what happened since, and the run can be replayed', async (t) => {
@@ -249,4 +261,140 @@ t.test('going back undoes what happened since, and the run can be replayed', asy
   const again = await Simulation.open(recording, { onEntry: ({ atMs, text }) => second.push(`${atMs} ${text}`) });
   t.strictSame(first, second);
   t.strictSame(again.view().services, simulation.view().services);
+});
+
+t.test('no read changes the run, and every change is in its recording', async (t) => {
+  const logOf = async (simulation: Simulation) => [
+    simulation.view().log,
+    await read(simulation, '/v1/incidents'),
+    await read(simulation, '/v1/history'),
+  ];
+  const simulation = await open();
+  const paths =
+    'status access rules groups tasks history incidents guests agents resources/vm:103 resources/vm:103/explanation nodes/node1/loss nodes/node2/resets';
+  const watch = async (seconds: number): Promise<void> => {
+    for (let second = 0; second < seconds; second++) {
+      const reads = paths.split(' ').map((path) => simulation.request({ method: 'GET', path: `/v1/${path}` }));
+      const previews = [
+        post(simulation, '/v1/nodes/node1/maintenance?dry-run=1', { enabled: true }),
+        post(simulation, '/v1/preview', { changes: [{ path: '/v1/resources/vm:101/stop', body: {} }] }),
+      ];
+      for (const answer of await Promise.allSettled([...reads, ...previews]))
+        if (answer.status === 'rejected' && !(answer.reason instanceof HoldfastError)) throw answer.reason;
+      await simulation.advance(1_000);
+    }
+  };
+  simulation.act({ kind: 'cable', node: 3, plugged: false });
+  await watch(80);
+  t.match((await read(simulation, '/v1/status')).incidents, [{ node: 'node3' }]);
+  t.strictSame(await post(simulation, '/v1/incidents/acknowledge'), { acknowledged: 1 });
+  await t.rejects(post(simulation, '/v1/incidents/acknowledge', { ids: ['none'] }), { code: 'HF_NOT_FOUND' });
+  await change(simulation, '/v1/changes', { changes: [{ path: '/v1/resources/vm:102/disable', body: {} }] });
+  simulation.act({ kind: 'cable', node: 3, plugged: true });
+  await watch(60);
+  t.match(await read(simulation, '/v1/nodes/{node}/resets', 'node3'), { resets: [{ cause: 'self-fenced' }] });
+  const again = await Simulation.open(parseRecording(JSON.stringify(simulation.recording)));
+  t.strictSame(await logOf(again), await logOf(simulation));
+  t.strictSame((await read(again, '/v1/status')).incidents, []);
+});
+
+t.test('a resource in error is retried through the route of a real agent', async (t) => {
+  const simulation = await open();
+  const behave = (how: 'well' | 'cannot-start') =>
+    simulation.act({ kind: 'resource-behaves', sid: 'vm:102', how, rate: 1, seed: 1 });
+  behave('cannot-start');
+  simulation.act({ kind: 'resource-dies', sid: 'vm:102' });
+  await until(simulation, /^vm:102 is in error/);
+  behave('well');
+  const count = simulation.actionCount;
+  await change(simulation, '/v1/resources/vm:102/retry', {}, 10_000);
+  t.equal(simulation.actionCount, count + 2);
+  t.match(simulation.view().services[1], { sid: 'vm:102', state: 'started', runsOn: /^node/ });
+});
+
+t.test('what the simulator cannot answer is refused, or empty', async (t) => {
+  const simulation = await open();
+  await t.rejects(read(simulation, '/v1/doctor'), { code: 'HF_CONFLICT', message: /no host to check/ });
+  t.strictSame(await read(simulation, '/v1/guests'), { guests: [], unknown: [] });
+  t.strictSame(await read(simulation, '/v1/agents'), { agents: [] });
+  t.throws(() => simulation.act({ kind: 'heal' }), { code: 'HF_ARGUMENT', message: /could not save it/ });
+  simulation.act({ kind: 'power-off', nodes: [1, 2, 3] });
+  await t.rejects(read(simulation, '/v1/status'), { code: 'HF_UNREACHABLE', message: /^no agent is running/ });
+});
+
+t.test('a node that was reset boots again, and the VMs say what they wait for', async (t) => {
+  const simulation = await open();
+  await change(simulation, '/v1/groups', {
+    name: 'pair',
+    nodes: [
+      { name: 'node1', priority: 0 },
+      { name: 'node2', priority: 0 },
+    ],
+    restricted: true,
+  });
+  await change(simulation, '/v1/resources/vm:101', { group: 'pair' });
+  simulation.act({ kind: 'power-off', nodes: [1, 2] });
+  await simulation.advance(60_000);
+  t.match(simulation.view().nodes[2], { works: { power: false }, bootsInMs: Number });
+  await simulation.advance(rebootMs);
+  t.match(simulation.view().nodes[2], { works: { power: true }, state: 'No quorum' });
+  t.match(simulation.view().story, {
+    headline: /there is no quorum$/,
+    more: /^6 resources wait until more nodes are back/,
+  });
+  const { services } = await read(simulation, '/v1/status');
+  t.notOk(services.some(({ detail }) => detail === 'starting'));
+  simulation.act({ kind: 'power-on', nodes: [1] });
+  await simulation.advance(120_000);
+  t.strictSame(
+    simulation.view().services.filter(({ runsOn }) => runsOn === null),
+    [],
+  );
+  t.same(simulation.violations, []);
+
+  const old = await Simulation.open({ ...simulation.recording, holdfastRecording: 1 });
+  t.match(old.view().nodes[2], { works: { power: false }, bootsInMs: null }, 'it stays off in an earlier recording');
+});
+
+t.test('after a second outage, the headline is about that one', async (t) => {
+  const simulation = await Simulation.open(newRecording(1, 5, 10));
+  simulation.act({ kind: 'power-off', nodes: [2] });
+  await until(simulation, /running again, 6\d s after node2 failed$/);
+  simulation.act({ kind: 'give-bmcs', given: true });
+  await simulation.advance(5_000);
+  simulation.act({ kind: 'cable', node: 4, plugged: false });
+  await simulation.advance(30_000);
+  t.match(simulation.view().story.headline, /running again, 1?\d s after node4 failed$/);
+
+  const three = await open();
+  three.act({ kind: 'power-off', nodes: [3] });
+  await until(three, /running again, 6\d s after node3 failed$/);
+  three.act({ kind: 'power-off', nodes: [2] });
+  await three.advance(200_000);
+  three.act({ kind: 'power-on', nodes: [2] });
+  await three.advance(200_000);
+  t.equal(three.view().story.headline, 'node3 is off');
+});
+
+t.test('a node that shuts down is not joining, and no warning needs a shell', async (t) => {
+  const simulation = await open();
+  simulation.act({ kind: 'shutdown', nodes: [3], how: 'reboot', offMs: 20_000 });
+  const said = new Set<string>();
+  while (simulation.view().nodes[2]?.works.power) {
+    const { sentences, nodes } = await read(simulation, '/v1/resources/{sid}/explanation', 'vm:101');
+    said.add(JSON.stringify([sentences, nodes]));
+    await simulation.advance(100);
+  }
+  t.match([...said].join(), /is shutting down/);
+  t.notMatch([...said].join(), /still joining/);
+  for (let crash = 0; crash < 2; crash++) {
+    await simulation.advance(60_000);
+    simulation.act({ kind: 'power-off', nodes: [2] });
+    await simulation.advance(5_000);
+    simulation.act({ kind: 'power-on', nodes: [2] });
+  }
+  await simulation.advance(60_000);
+  const { warnings, problems } = await read(simulation, '/v1/status');
+  t.ok(warnings.some(({ code }) => code === 'node-crashing'));
+  t.notMatch(JSON.stringify([warnings, problems]), /holdfast why/);
 });

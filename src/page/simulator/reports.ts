@@ -11,9 +11,11 @@ import type { HostedAgent } from '../../sim/world/agent.js';
 import type { SimNode } from '../../sim/world/node.js';
 import type { Reset } from '../../sim/world/options.js';
 import { reportInputOf, reportsOf } from '../../sim/world/reports.js';
+import { interpreted } from '../../status/interpretation.js';
 import { LossForecast } from '../../status/losses.js';
 import type { StatusReport, Warning } from '../../status/report.js';
 import { statusReport } from '../../status/status.js';
+import { warningTable } from '../../status/warnings/table.js';
 
 export const simulatedTypes = ['vm', 'ct'];
 
@@ -24,7 +26,8 @@ export function simulatedReports(run: RecordedRun, host: SimNode, agent: HostedA
     const input = { ...reportInputOf(host, agent), node: detached(agent.node), resourceTypes: simulatedTypes };
     forecast.advance(input.node, input.nowMs);
     const report = statusReport({ ...input, losses: forecast.losses, ...(book && { incidents: book }) });
-    return { ...report, warnings: report.warnings.map(withSimulatedRemedy) };
+    if (!report.warnings.some(needsShell)) return report;
+    return interpreted({ ...report, warnings: report.warnings.map(withSimulatedRemedy) }, warningTable);
   };
   return {
     ...reportsOf(host, agent),
@@ -47,8 +50,12 @@ function detached(node: LocalNode): LocalNode {
 }
 
 /** A simulated node has no shell in which to run `holdfast why`. */
+function needsShell({ code }: Warning): boolean {
+  return code === 'node-crashing';
+}
+
 function withSimulatedRemedy(warning: Warning): Warning {
-  if (warning.code !== 'node-crashing') return warning;
+  if (!needsShell(warning)) return warning;
   return { ...warning, ...problem(withoutRemedy(warning), 'let it run for two hours of simulated time') };
 }
 

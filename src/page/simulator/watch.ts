@@ -213,7 +213,8 @@ export class Watch {
       starts: this.#starts,
       log: this.#log.slice(-mostEntries),
     };
-    const verdict = status === null ? noAgent : clusterVerdict(status);
+    // The story is about the present, and an incident is past.
+    const verdict = status === null ? noAgent : clusterVerdict({ ...status, incidents: [] });
     const cluster = { verdict, losses, hasLeader: leader !== null, isDisarmed: world.state.disarm !== null };
     return { ...facts, story: storyOf({ ...facts, ...cluster }) };
   }

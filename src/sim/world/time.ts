@@ -211,7 +211,7 @@ export class VirtualClock implements Clock {
 }
 
 /** The world begins at 2026-01-01T00:00:00Z. */
-const wallStartMs = 1_767_225_600_000;
+export const wallStartMs = 1_767_225_600_000;
 
 /** Pseudo-random numbers that follow from a seed: sfc32, seeded by splitmix32. */
 export class Random {
