@@ -10,6 +10,7 @@ import type { Duplex } from 'node:stream';
 import type { AgentControl } from '../control/control.js';
 import { AssertionError, HoldfastError } from '../core/errors.js';
 import { createChanges, createEventStream, serverLimits } from './agent-access.js';
+import { cockpitLoginOf } from './cockpit-login.js';
 import { rawAnswer, sendError } from './http-messages.js';
 import { HttpRefusal } from './http-refusal.js';
 import { KnownAnswers, type RouteContext, serve } from './routes.js';
@@ -204,7 +205,7 @@ class HttpStatusServer implements StatusServer {
     if (credentials === null) return 'an unknown user';
     const { userName = (uid: number) => `uid ${uid}` } = this.#options;
     const name = userName(credentials.uid);
-    const loginUid = loginOf(credentials, readLoginUid);
+    const loginUid = loginOf(credentials, readLoginUid) ?? cockpitLoginOf(credentials);
     return loginUid === null || loginUid === credentials.uid ? name : `${userName(loginUid)} as ${name}`;
   }
 
