@@ -31,6 +31,11 @@ export function remedyForNewName(thing: NamedThing, name: string): string {
   return `${name in {} ? 'this name is reserved, so ' : ''}use a name such as ${usable}`;
 }
 
+/** The remedy for the name of a new node or cluster, which corosync.conf and the log both have to accept. */
+export function remedyForCorosyncName(name: string, example: string): string {
+  return `use a name such as ${plainName(name).replace(/[_.-]+$/, '') || example}`;
+}
+
 function remedyForSid(sid: string): string {
   const type = typeOf(sid).trim().toLowerCase();
   const name = sid.slice(sid.indexOf(':') + 1);

@@ -1,6 +1,9 @@
 /** An error about an unusual name says which characters are allowed, and how to go on. */
 
 import t from 'tap';
+import { checkClusterName, checkNodeName } from '../../src/cli/cluster/new-names.js';
+import { parseNode } from '../../src/cli/cluster/setup.js';
+import { checkTyped } from '../../src/cli/proxmox/ha-manager.js';
 import { remedyForNewName } from '../../src/control/unusable-names.js';
 import { isIdentifier, sidPattern } from '../../src/core/names.js';
 import { checkingDrivers } from '../fixtures/configuration.js';
@@ -31,6 +34,17 @@ t.test('each kind of name has its remedy', async (t) => {
     t.match(answer, { exitCode: 2, stderr: remedy }, command.join(' '));
     t.match(answer.stderr, /letters, digits|printable characters/);
   }
+});
+
+t.test('so have the names of new nodes and clusters, and those that ha-manager takes', async (t) => {
+  const cases = [
+    [() => parseNode('büro 1=192.0.2.1', false), /letters, digits.*: use a name such as buro-1$/],
+    [() => checkNodeName('node1.'), /begin and end with a letter or digit: use a name such as node1$/],
+    [() => checkClusterName('my cluster'), /up to 64 letters, digits.*: use a name such as my-cluster$/],
+    [() => checkClusterName('***'), /: use a name such as cluster1$/],
+    [() => checkTyped('web'), /letters, digits.*: 'holdfast config' lists all resources$/],
+  ] as const;
+  for (const [check, message] of cases) t.throws(check, { code: 'HF_ARGUMENT', message });
 });
 
 t.test('a suggested name is accepted', async (t) => {

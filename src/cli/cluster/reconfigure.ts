@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { isIP } from 'node:net';
 import { HoldfastError } from '../../core/errors.js';
-import { loggedNodeNamePattern, nearestName } from '../../core/names.js';
+import { nearestName } from '../../core/names.js';
 import { list } from '../../core/text.js';
 import type { ConfNode, CorosyncConf, NewNode } from '../../host/corosync/conf.js';
 import { freeLink, type Links, linksIn, withLinks, withName } from '../../host/corosync/edits.js';
@@ -14,6 +14,7 @@ import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
 import { printAnswer } from '../kit/answers.js';
 import { type ExitCode, exitCodes, printable, warn, withProgress } from '../kit/output.js';
 import { polled } from '../kit/polling.js';
+import { checkNodeName } from './new-names.js';
 import type { Files, Surveyed } from './rollout.js';
 import { askAgent, maxAddresses, membership, needRoot, parseNode } from './setup.js';
 import { type Change, synchronize, transact } from './transaction.js';
@@ -69,8 +70,7 @@ export async function giveVotes(): Promise<CorosyncConf> {
 
 export async function renameNode(old: string, name: string, options: ReconfigureOptions): Promise<ExitCode> {
   refuseHere();
-  if (!loggedNodeNamePattern.test(name))
-    throw new HoldfastError('HF_ARGUMENT', `the node name "${name}" must consist of letters, digits, "_", "." and "-"`);
+  checkNodeName(name);
   const status = await askAgent(options);
   const sids = status?.services.map(({ sid }) => sid) ?? (await storedSids());
   const migrates = sids.some((sid) => sid.startsWith('vm:'));

@@ -4,7 +4,6 @@ import { randomBytes } from 'node:crypto';
 import { isIP } from 'node:net';
 import { text as readAll } from 'node:stream/consumers';
 import { HoldfastError } from '../../core/errors.js';
-import { loggedNodeNamePattern } from '../../core/names.js';
 import { withoutRemedy } from '../../core/problem.js';
 import { splitList } from '../../core/state/settings.js';
 import { counted, list } from '../../core/text.js';
@@ -41,6 +40,7 @@ import {
 } from '../kit/output.js';
 import { canAsk, readHidden } from '../kit/question.js';
 import { refuseOtherStore } from '../store/store.js';
+import { checkClusterName, checkNodeName } from './new-names.js';
 import { ssh } from './ssh.js';
 
 export interface SetupOptions extends CommonOptions {
@@ -59,12 +59,7 @@ export async function createCluster(
   options: SetupOptions,
 ): Promise<ExitCode> {
   refuse('pvecm create');
-  if (!/^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/.test(name)) {
-    throw new HoldfastError(
-      'HF_ARGUMENT',
-      `the cluster name "${name}" must consist of letters, digits, "_", "." and "-"`,
-    );
-  }
+  checkClusterName(name);
   const nodes = [...typed.map((each) => parseNode(each, false)), ...witnesses.map((each) => parseNode(each, true))];
   const wanted = newConf(name, nodes);
   const self = await findSelf(wanted.nodes);
@@ -324,9 +319,12 @@ export function parseNode(typed: string, isWitness: boolean): NewNode {
   const addresses = splitList(text);
   const isFine =
     addresses.length >= 1 && addresses.length <= maxAddresses && addresses.every((address) => isIP(address) !== 0);
-  if (loggedNodeNamePattern.test(name) && isFine) return { name, addresses, ...(isWitness && { isWitness }) };
-  const message = `"${typed}" must be written NODE=ADDRESS, or NODE=ADDRESS,ADDRESS for two links, with IP addresses`;
-  throw new HoldfastError('HF_ARGUMENT', message);
+  if (name === '' || !isFine) {
+    const message = `"${typed}" must be written NODE=ADDRESS, or NODE=ADDRESS,ADDRESS for two links, with IP addresses`;
+    throw new HoldfastError('HF_ARGUMENT', message);
+  }
+  checkNodeName(name);
+  return { name, addresses, ...(isWitness && { isWitness }) };
 }
 
 interface Membership {

@@ -5,6 +5,8 @@
 
 import type { ChangeAnswer } from '../../api/answers.js';
 import type { ShownResource } from '../../control/control.js';
+import { quoted } from '../../control/parse-body.js';
+import { remedyForReference } from '../../control/unusable-names.js';
 import { HoldfastError } from '../../core/errors.js';
 import { sidRule } from '../../core/names.js';
 import type { Group } from '../../core/state/cluster-state.js';
@@ -21,7 +23,10 @@ export function isGuest(sid: string): boolean {
 /** Only the type determines whether a removed resource keeps running. @throws HF_ARGUMENT for a name without one */
 export function checkTyped(sid: string): void {
   if (sid.includes(':') || isGuest(sid)) return;
-  throw new HoldfastError('HF_ARGUMENT', `the name of the resource ${sidRule}, not "${sid}"`);
+  throw new HoldfastError(
+    'HF_ARGUMENT',
+    `the name of the resource ${sidRule}, not ${quoted(sid)}: ${remedyForReference('resource')}`,
+  );
 }
 
 /** @throws HF_EXISTS for an addition that was made before, as Proxmox VE does */
