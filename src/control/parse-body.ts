@@ -33,15 +33,15 @@ function sentenceOf(issue: z.core.$ZodIssue, known: readonly string[], body: unk
     return `unknown field ${quoted(key)}: ${known.length === 0 ? 'the body must be empty' : hint}`;
   }
   if (issue.path.length === 0) return 'the body must be a JSON object';
-  const [first, second, ...rest] = issue.path.map(String);
+  const [first, second] = issue.path.map(String);
   if (first === 'parameters' && second !== undefined) {
     return issue.code === 'invalid_key'
       ? `the name of the parameter ${quoted(second)} ${parameterRule}`
       : `the parameter ${quoted(second)} ${issue.message}`;
   }
-  const where = second === undefined ? `${first}` : `${first}[${second}]${rest.map((key) => `.${key}`).join('')}`;
+  const where = fieldAt(issue.path, body);
   if (issue.code === 'unrecognized_keys') return `${where} has an unknown field ${quoted(issue.keys[0])}`;
-  const given = issue.path.reduce<unknown>((value, key) => Reflect.get(Object(value), key), body);
+  const given = valueAt(issue.path, body);
   if (given === undefined) return `${where} is missing: it ${issue.message}`;
   // Lists and objects are too long to repeat, and errors end up in the logs of scripts.
   const isHarmless =
@@ -51,6 +51,18 @@ function sentenceOf(issue: z.core.$ZodIssue, known: readonly string[], body: unk
   const thing = thingNamedIn(issue);
   if (thing === undefined) return cause;
   return `${cause}: ${namingFields.includes(where) ? remedyForNewName(thing, String(given)) : remedyForReference(thing)}`;
+}
+
+/** Users know a priority by its node, not by its position in the list. The name has been validated before it. */
+function fieldAt(path: readonly PropertyKey[], body: unknown): string {
+  const [first = '', second, ...rest] = path.map(String);
+  if (second === undefined) return first;
+  if (first === 'nodes' && rest[0] === 'priority') return `the priority of ${valueAt([first, second, 'name'], body)}`;
+  return `${first}[${second}]${rest.map((key) => `.${key}`).join('')}`;
+}
+
+function valueAt(path: readonly PropertyKey[], body: unknown): unknown {
+  return path.reduce<unknown>((value, key) => Reflect.get(Object(value), key), body);
 }
 
 /** Quotes at most 80 characters of a value. */

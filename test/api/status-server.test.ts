@@ -512,7 +512,7 @@ t.test('malformed requests', async (t) => {
     [
       post('groups', { name: 'g', nodes: [{ name: 'n1', priority: -1 }] }),
       400,
-      /nodes\[0\]\.priority must be an integer/,
+      /^the priority of n1 must be an integer from 0 to \d+, not -1$/,
     ],
     [post('groups/g', {}), 400, /no change to group g was requested/],
     [post('groups/g', { comment: 'x', unset: ['comment'] }), 400, /"comment" cannot be both set and unset/],
