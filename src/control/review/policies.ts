@@ -12,6 +12,7 @@ import {
 import { type RuleInput, ruledAmong } from '../../core/placement/rules.js';
 import type { Rule } from '../../core/state/cluster-state.js';
 import { ruleInput } from '../changes/planned-change.js';
+import { reviewFirstNodes } from './first-nodes.js';
 import { RuleLinks } from './rule-links.js';
 import { type Part, partsIn, type Scene } from './scene.js';
 
@@ -26,8 +27,10 @@ export async function reviewPolicies(scene: Scene): Promise<void> {
   const rules = partsIn(scene, 'rule-set');
   if (rules.length > 0) reviewRules(scene, rules);
   if (!impliesRules(scene)) return;
-  const { errors, warnings } = problemsOfChange(...inputsToCompare(scene));
+  const [before, after] = inputsToCompare(scene);
+  const { errors, warnings } = problemsOfChange(before, after);
   scene.warn(...errors, ...warnings);
+  reviewFirstNodes(scene, after);
 }
 
 /** Groups, stacks and `failback` work like rules, and a rule takes effect when its resource is added. */
