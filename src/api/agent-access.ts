@@ -47,9 +47,13 @@ export const serverLimits = {
 export interface Changes {
   /** Aborts when the client has gone. */
   readonly signal: AbortSignal;
-  /** Resolves when the change is committed. */
-  commit(mutation: Mutation, user: string): Promise<Committed>;
-  commitAll(mutations: readonly Mutation[], user: string): Promise<readonly (Committed | ErrorAnswer)[]>;
+  /** Resolves when the change is committed. @param digest that of the preview which the user has confirmed */
+  commit(mutation: Mutation, user: string, digest?: string): Promise<Committed>;
+  commitAll(
+    mutations: readonly Mutation[],
+    user: string,
+    digest?: string,
+  ): Promise<readonly (Committed | ErrorAnswer)[]>;
   preview(mutation: Mutation): Promise<Preview>;
   previewAll(mutations: readonly Mutation[]): Promise<ListPreview>;
   rehearse(mutations: readonly Mutation[]): Promise<Rehearsal>;
@@ -91,12 +95,12 @@ export function createChanges(control: AgentControl, reportBug: (error: unknown)
   }
   return (signal) => ({
     signal,
-    commit: (mutation, user) =>
+    commit: (mutation, user, digest) =>
       limited(() =>
-        commit(`the change to ${subjectOf(mutation)}`, () => control.changes.mutate(mutation, user, signal)),
+        commit(`the change to ${subjectOf(mutation)}`, () => control.changes.mutate(mutation, user, signal, digest)),
       ),
-    commitAll: (mutations, user) =>
-      limited(() => commit('each of the changes', () => control.changes.mutateAll(mutations, user, signal))),
+    commitAll: (mutations, user, digest) =>
+      limited(() => commit('each of the changes', () => control.changes.mutateAll(mutations, user, signal, digest))),
     preview: (mutation) => limited(() => control.changes.preview(mutation, signal)),
     previewAll: (mutations) => limited(() => control.changes.previewAll(mutations, signal)),
     rehearse: (mutations) => limited(() => control.changes.rehearse(mutations, signal)),

@@ -10,7 +10,7 @@ import type { Changes } from './agent-access.js';
 import type { ChangeAnswer } from './answers.js';
 import { HttpRefusal } from './http-refusal.js';
 import { matchPath } from './paths.js';
-import { decodeName } from './requests.js';
+import { confirmedDigest, decodeName } from './requests.js';
 import { revealedMessage } from './revealed.js';
 import { allowedQuery, type ChangeRoute, type Route } from './route.js';
 import { routes } from './route-table.js';
@@ -76,9 +76,10 @@ export async function change(
 ): Promise<Preview | ChangeAnswer> {
   const mutation = parseMutation(path, request.name, request.body);
   const { subject } = changeTable[path];
+  const digest = confirmedDigest(request.query);
   try {
     if (isDryRun(request.query)) return await changes.preview(mutation);
-    const { subject: changed, ...committed } = await changes.commit(mutation, request.user);
+    const { subject: changed, ...committed } = await changes.commit(mutation, request.user, digest);
     return { ...(subject === null ? {} : { [subject]: changed }), ...committed };
   } catch (error) {
     if (!(error instanceof HoldfastError) || subject !== 'sid') throw error;

@@ -20,6 +20,7 @@ const httpStatusOf: Readonly<Record<ErrorCode, number>> = {
   HF_NOT_FOUND: 404,
   HF_EXISTS: 409,
   HF_CONFLICT: 409,
+  HF_PREVIEW_OUTDATED: 409,
   HF_UNPREPARED: 409,
   HF_CONFIG: 500,
   HF_ADDON: 500,

@@ -33,6 +33,15 @@ const settingsIn: Readonly<Record<string, Settings>> = {
   '/v1/resources/{sid}': resourceSettings,
 };
 
+/** The query parameters of changes. */
+const queries: Schemas = {
+  'dry-run': { description: 'With 1, the answer is a preview, and nothing is changed.', schema: { enum: ['0', '1'] } },
+  preview: {
+    description:
+      'The digest of a preview. If the effect now differs, nothing is changed, and the error is HF_PREVIEW_OUTDATED.',
+  },
+};
+
 const json = (schema: Schema | undefined, example?: object) => ({ 'application/json': { schema, example } });
 
 export function openApiDocument(routes: readonly Route[]): Schema {
@@ -74,8 +83,7 @@ function parametersOf(route: Route): Schema[] {
     required: true,
     schema: text,
   }));
-  const schema = 'change' in route ? { enum: ['0', '1'] } : text;
-  return [...inPath, ...allowedQuery(route).map((name) => ({ name, in: 'query', schema }))];
+  return [...inPath, ...allowedQuery(route).map((name) => ({ name, in: 'query', schema: text, ...queries[name] }))];
 }
 
 /** The agent checks more than JSON Schema can express, such as the form of names. */

@@ -100,6 +100,17 @@ export function parseChangeList(body: unknown): z.output<typeof changeListSchema
   return parseBody(changeListSchema, body).changes;
 }
 
+/** Returns the digest in `?preview=`; undefined if there is none. */
+export function confirmedDigest(query: URLSearchParams): string | undefined {
+  const digest = query.get('preview');
+  if (digest === null) return undefined;
+  if (!/^[0-9a-f]{1,64}$/.test(digest))
+    throw new HoldfastError('HF_ARGUMENT', `preview must be the digest from a preview's answer, not ${quoted(digest)}`);
+  if (query.get('dry-run') === '1')
+    throw new HoldfastError('HF_ARGUMENT', 'a dry run cannot confirm a preview: leave out either dry-run or preview');
+  return digest;
+}
+
 /** The body of each request that is not a change. */
 export const actBodies: Readonly<Record<keyof Acts, z.ZodObject>> = {
   '/v1/resets/acknowledge': nothingSchema,

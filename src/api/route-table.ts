@@ -27,6 +27,7 @@ import { matchPath } from './paths.js';
 import {
   actBodies,
   changesIn,
+  confirmedDigest,
   decodeName,
   maxRehearsalBytes,
   parseBalance,
@@ -83,8 +84,14 @@ function changeRoutes(from: ChangePath | null, before: ChangePath | null): Chang
 function act<Path extends keyof Acts>(
   path: Path,
   description: string,
-  answer: (body: unknown, control: AgentControl, changes: Changes, user: string) => Promise<Acts[Path]>,
-  more: Pick<ActRoute, 'maxBodyBytes'> = {},
+  answer: (
+    body: unknown,
+    control: AgentControl,
+    changes: Changes,
+    user: string,
+    query: URLSearchParams,
+  ) => Promise<Acts[Path]>,
+  more: Pick<ActRoute, 'maxBodyBytes' | 'query'> = {},
 ): ActRoute {
   return { method: 'POST', path, description, act: answer, body: actBodies[path], ...more };
 }
@@ -246,6 +253,7 @@ export const routes: readonly Route[] = [
     control.spread(parseBalance(body), signal),
   ),
   act('/v1/changes', 'makes {changes: [{path, body}]} to resources, in this order and each on its own', changeList, {
+    query: ['preview'],
     maxBodyBytes: maxRehearsalBytes,
   }),
   act('/v1/preview', 'previews the combined effect of {changes: [{path, body}]}, without making them', previewList, {
@@ -310,13 +318,14 @@ async function changeList(
   control: AgentControl,
   changes: Changes,
   user: string,
+  query: URLSearchParams,
 ): Promise<Acts['/v1/changes']> {
   const mutations = parseChangeList(body).map(({ path, body }) => {
     const mutation = mutationOf(path, body);
     if (mutation.path.includes('{sid}')) return mutation;
     throw new HoldfastError('HF_ARGUMENT', `the path ${quoted(path)} names no resource: send that change on its own`);
   });
-  const results = (await changes.commitAll(mutations, user)).map((result, at) => {
+  const results = (await changes.commitAll(mutations, user, confirmedDigest(query))).map((result, at) => {
     if (!('error' in result)) {
       const { subject, ...committed } = result;
       return { sid: subject, ...committed };

@@ -40,7 +40,15 @@ export interface ChangeRoute extends Described {
 /** Any other action that is limited to privileged clients. */
 export interface ActRoute extends Described {
   readonly method: 'POST';
-  readonly act: (body: unknown, control: AgentControl, changes: Changes, user: string) => Promise<unknown>;
+  readonly act: (
+    body: unknown,
+    control: AgentControl,
+    changes: Changes,
+    user: string,
+    query: URLSearchParams,
+  ) => Promise<unknown>;
+  /** The names of the query parameters that it accepts. */
+  readonly query?: readonly string[];
   readonly body: z.ZodObject;
   /** The limit for the body, if it is not that of a change. */
   readonly maxBodyBytes?: number;
@@ -67,6 +75,6 @@ export function isPrivileged(route: Route): boolean {
 }
 
 export function allowedQuery(route: Route): readonly string[] {
-  if ('change' in route) return ['dry-run'];
-  return 'read' in route ? route.query : [];
+  if ('change' in route) return ['dry-run', 'preview'];
+  return ('query' in route && route.query) || [];
 }

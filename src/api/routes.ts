@@ -102,7 +102,7 @@ export async function serve(
   try {
     const answer =
       'act' in route
-        ? await route.act(body, context.control, changes, asker.user())
+        ? await route.act(body, context.control, changes, asker.user(), query)
         : await change(context.control, changes, route, { name, query, body, user: asker.user() });
     send(response, 200, jsonBytes(answer));
   } finally {

@@ -63,7 +63,7 @@ export class Guests {
    */
   async add<Answer>(
     body: ResourceAdd,
-    request: { readonly user: string | null; readonly isDryRun: boolean },
+    request: { readonly user: string | null; readonly isDryRun: boolean; readonly digest?: string },
     here: () => Promise<Answer>,
   ): Promise<Answer> {
     if (body.source !== undefined) {
@@ -128,4 +128,4 @@ export class Guests {
 
 const silent = 'its agent is unreachable, too old, or has not answered in time';
 /** Another node would answer the same, or the resource may exist by now. */
-const finalCodes: readonly string[] = ['HF_EXISTS', 'HF_NO_QUORUM', 'HF_OUTCOME_UNKNOWN'];
+const finalCodes: readonly string[] = ['HF_EXISTS', 'HF_NO_QUORUM', 'HF_OUTCOME_UNKNOWN', 'HF_PREVIEW_OUTDATED'];

@@ -33,6 +33,7 @@ export const errorCodes = {
   HF_NOT_FOUND: 'there is no such resource, node or path',
   HF_EXISTS: 'it already exists, or is already in that state',
   HF_CONFLICT: 'the current state or a rule does not allow it; nothing was changed',
+  HF_PREVIEW_OUTDATED: 'the effect is no longer that of the preview that was confirmed; nothing was changed',
   HF_UNPREPARED: 'the heartbeat disk has to be prepared first; nothing was changed',
   HF_NO_QUORUM: 'this node is not in a working, quorate cluster; nothing was changed',
   HF_OUTCOME_UNKNOWN: 'the change may or may not have been made; check before you try again',

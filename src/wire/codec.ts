@@ -249,6 +249,7 @@ const forwardedRequest = z.discriminatedUnion('kind', [
     body: forwardedText,
     user: longText.nullable(),
     isDryRun: z.boolean(),
+    digest: z.exactOptional(shortText),
   }),
 ]);
 const forwarding = z.object({

@@ -20,7 +20,8 @@ import {
   shownGroup,
   shownRule,
 } from '../../src/control/changes/policies.js';
-import { planAdd, planRemove, planSet, planStop } from '../../src/control/changes/resources.js';
+import { planRemove } from '../../src/control/changes/removal.js';
+import { planAdd, planSet, planStop } from '../../src/control/changes/resources.js';
 import { review } from '../../src/control/review/review.js';
 import { objectionIn } from '../../src/core/explain/preview.js';
 import type { ManagerInput } from '../../src/core/manager/input.js';

@@ -3,6 +3,7 @@
 import t, { type Test } from 'tap';
 import type { HostAccess } from '../../src/control/changes/planned-change.js';
 import { HoldfastError } from '../../src/core/errors.js';
+import type { Preview } from '../../src/core/explain/preview.js';
 import type { ForwardedRequest, HostGuest } from '../../src/core/protocol/messages.js';
 import type { ResourceDriver } from '../../src/ports/resource-driver.js';
 import { checkingDrivers, domainXml, planted } from '../fixtures/configuration.js';
@@ -96,6 +97,27 @@ t.test('without an answer the outcome is unknown, and an unreachable node is not
   cluster.world.node('node2').powerOff();
   await cluster.world.runFor(20_000);
   t.match(await add(), { error: { code: 'HF_CONFLICT', message: /node2 is unreachable/ } });
+});
+
+t.test('the node that has the guest checks the confirmation', async (t) => {
+  for (const source of [{}, { source: 'node2' }]) {
+    const { cluster, sourceOf } = await start(t, { node2: [guest('web')] });
+    const add = (query: string) =>
+      cluster.ask('POST', `/v1/resources?${query}`, { sid: 'vm:web', group: 'g', ...source });
+    await cluster.holdfast('groupadd', 'g', '--nodes', 'node3', '--restricted');
+    const setNodes = async (nodes: string) => {
+      await cluster.holdfast('groupset', 'g', '--nodes', nodes);
+      await cluster.world.runFor(2_000);
+    };
+    await setNodes('node2');
+    const { digest } = (await add('dry-run=1')).body as Preview;
+    await setNodes('node9');
+    t.match(await add(`preview=${digest}`), { status: 409, body: { error: { code: 'HF_PREVIEW_OUTDATED' } } });
+    t.equal(sourceOf('vm:web'), undefined);
+    await setNodes('node3');
+    t.match(await add(`preview=${digest}`), { status: 200 });
+    t.equal(sourceOf('vm:web'), 'node2');
+  }
 });
 
 t.test('no stopped copy is chosen while the guests of a node are unknown', async (t) => {

@@ -145,6 +145,19 @@ t.test('a worker answers as the agent would, while the cluster changes', async (
   t.equal(workerPids().length, 1, 'one worker has given them all');
 });
 
+t.test('a worker checks a confirmation, before anything is fixed', async (t) => {
+  let fixes = 0;
+  const check = async () =>
+    fixes > 0 ? [] : [{ text: 'it is enabled', effect: 'cannot-run-yet', fix: async () => void fixes++ }];
+  const { world, control, add } = await start(t);
+  Object.assign(world.node(1).agent?.checks ?? {}, { of: check });
+  const addition = add('ocf:b', { fix: true });
+  const { digest } = await control.changes.preview(addition);
+  await t.rejects(control.changes.mutate(addition, 'root', undefined, '0'), { code: 'HF_PREVIEW_OUTDATED' });
+  t.equal(fixes, 0);
+  t.match(await control.changes.mutate(addition, 'root', undefined, digest), { subject: 'ocf:b' });
+});
+
 t.test('a fix that a driver offers is made in the agent, and its errors keep their codes', async (t) => {
   let fixes = 0;
   const check = async () =>

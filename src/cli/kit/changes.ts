@@ -78,14 +78,19 @@ export async function made(wanted: Change, { socket, timeoutMs }: ChangeOptions)
 /** Each change of a list has its own timeout, but by this time the agent has given up and said what was made. */
 const longestListMs = 125_000;
 
-/** Makes changes to resources with one request, and prints nothing. */
+/**
+ * Makes changes to resources with one request, and prints nothing.
+ * @param digest that of the preview which the user has confirmed
+ */
 export async function madeAll(
   wanted: readonly Change[],
   { socket, timeoutMs }: ChangeOptions,
+  digest?: string,
 ): Promise<Acts['/v1/changes']['results']> {
   const changes = wanted.map(({ path, body }) => ({ path, body }));
   const limitMs = Math.max(timeoutMs, Math.min(timeoutMs * changes.length, longestListMs));
-  const answer = new AgentClient(socket).change<Acts['/v1/changes']>('/v1/changes', { changes }, limitMs);
+  const path = digest === undefined ? '/v1/changes' : `/v1/changes?preview=${digest}`;
+  const answer = new AgentClient(socket).change<Acts['/v1/changes']>(path, { changes }, limitMs);
   const message = 'interrupted: the changes may or may not have been made; check before you retry';
   return (await interruptibly('the commit', message, answer)).results;
 }

@@ -24,6 +24,7 @@ const specialCodes: Readonly<Partial<Record<ErrorCode, ExitCode>>> = {
   HF_NO_QUORUM: exitCodes.nothingDone,
   HF_BUSY: exitCodes.nothingDone,
   HF_CONFLICT: exitCodes.nothingDone,
+  HF_PREVIEW_OUTDATED: exitCodes.nothingDone,
   HF_UNPREPARED: exitCodes.nothingDone,
   HF_COROSYNC: exitCodes.nothingDone,
   HF_OUTCOME_UNKNOWN: exitCodes.outcomeUnknown,

@@ -11,6 +11,7 @@ import {
   inRounds,
   maxListedChanges,
 } from '../../control/changes/change-list.js';
+import { refuseOutdated } from '../../control/changes/consent.js';
 import { stackNamed } from '../../control/changes/stacks.js';
 import { assert, HoldfastError } from '../../core/errors.js';
 import { plural } from '../../core/text.js';
@@ -99,6 +100,15 @@ export interface ChangeList {
 /** The result of one of the changes. */
 type Result = { readonly sid: string } & ({ readonly answer: ChangeAnswer; readonly done: string } | ErrorAnswer);
 
+interface Previewed {
+  /** The changes that would be refused, by sid. */
+  readonly refused: ReadonlyMap<string, Failure>;
+  /** Absent if the agent cannot check it. */
+  readonly digest?: string | undefined;
+}
+
+const notPreviewed: Previewed = { refused: new Map() };
+
 /** Shows the combined effect of the changes, asks for confirmation, and makes them. */
 export async function changeAll(
   { verb, changes, isKnown = false }: ChangeList,
@@ -111,12 +121,12 @@ export async function changeAll(
     const text = `nothing was changed, because there is no terminal to confirm on: add --yes to ${verb.toLowerCase()} ${these(changes)}`;
     throw new HoldfastError('HF_ARGUMENT', text);
   }
-  const refused = dryRun || !(yes || isKnown) ? await showPreview(changes, options) : new Map<string, Failure>();
+  const { refused, digest } = dryRun || !(yes || isKnown) ? await showPreview(changes, options) : notPreviewed;
   const open = changes.filter(({ sid }) => !refused.has(sid));
   if (dryRun) return open.length === changes.length ? exitCodes.done : codeFor([...refused.values()], 0);
   if (!yes && open.length > 0) await requireYes(`${verb} ${these(open)}?`);
   const others = await awaitedWith(open, options);
-  const made = await makeAll(open, options);
+  const made = await makeAll(open, options, digest);
   const results = [...made, ...[...refused].map(([sid, error]): Result => ({ sid, error }))];
   const committed = open.flatMap(({ change }, at) => {
     const result = made[at];
@@ -140,8 +150,8 @@ async function awaitedWith(changes: readonly Named[], options: SeveralOptions): 
   return goalsOf((await previewOf(changes, options).catch(() => null))?.moves ?? []);
 }
 
-/** Returns the changes that would be refused. @throws the refusal if it is the same for all */
-async function showPreview(changes: readonly Named[], options: SeveralOptions): Promise<Map<string, Failure>> {
+/** @throws the refusal if it is the same for all */
+async function showPreview(changes: readonly Named[], options: SeveralOptions): Promise<Previewed> {
   const { json, dryRun } = options;
   const preview = await previewOf(changes, options);
   const [first] = preview.refusals;
@@ -152,19 +162,35 @@ async function showPreview(changes: readonly Named[], options: SeveralOptions): 
   else if (json)
     output.stderr.write(`${renderListPreview(sids, preview, paintFor(output.stderr), dryRun).join('\n')}\n`);
   else await print(renderListPreview(sids, preview, paintFor(), dryRun).join('\n'));
-  return new Map(preview.refusals.map(({ at, code, message }) => [sids[at] ?? '', { code, message }]));
+  const refused = new Map(preview.refusals.map(({ at, code, message }) => [sids[at] ?? '', { code, message }]));
+  return { refused, digest: olderAgentContact.hasAnswered ? undefined : preview.digest };
 }
 
-/** The agent gets the changes as lists, unless they need steps of their own, or it is too old for that. */
-async function makeAll(changes: readonly Named[], options: SeveralOptions): Promise<readonly Result[]> {
+/**
+ * The agent gets the changes as lists, unless they need steps of their own, or it is too old for that.
+ * @throws HF_PREVIEW_OUTDATED, before any is made, if their effect no longer has the digest
+ */
+async function makeAll(
+  changes: readonly Named[],
+  options: SeveralOptions,
+  digest?: string,
+): Promise<readonly Result[]> {
   const isListed = !olderAgentContact.hasAnswered && changes.every(({ change }) => !change.make && !change.ifUnknown);
+  // A digest stands for the whole list, so the agent can check it only if one request has all the changes.
+  const isOneRequest = isListed && changes.length <= maxListedChanges;
+  if (digest !== undefined && !isOneRequest) refuseOutdated(await previewOf(changes, options), digest);
   const answers = await inRounds<Named, ChangeAnswer>(changes, {
     size: isListed ? maxListedChanges : 1,
     nameOf: ({ sid }) => sid,
     make: async (round) => {
       const wanted = round.map(({ change }) => change);
-      const answered = isListed ? madeAll(wanted, options) : Promise.all(wanted.map((each) => made(each, options)));
-      const answers = await answered.catch((error) => round.map(() => failed(error)));
+      const answered = isListed
+        ? madeAll(wanted, options, isOneRequest ? digest : undefined)
+        : Promise.all(wanted.map((each) => made(each, options)));
+      const answers = await answered.catch((error) => {
+        if (error instanceof HoldfastError && error.code === 'HF_PREVIEW_OUTDATED') throw error;
+        return round.map(() => failed(error));
+      });
       if (!options.json) for (const result of resultsOf(round, answers)) await printResult(result);
       return answers;
     },

@@ -23,6 +23,7 @@ import { interruptions } from '../review/interruptions.js';
 import { harmsOf, refusalFor } from '../review/outages.js';
 import { review } from '../review/review.js';
 import type { ErrorAnswer, Failure } from './change-list.js';
+import { previewDigest, refuseOutdated } from './consent.js';
 import { Draft } from './draft.js';
 import type { HostAccess, PlannedChange, RowContext } from './planned-change.js';
 import { stackNamed } from './stacks.js';
@@ -101,7 +102,27 @@ export class ChangePlanner {
     const preview = previewCommands(managerInputOf(this.#agent), steps, found);
     const warnings = [...accepted.flatMap((change) => change.warnings), ...untested];
     const unchanged = made.length === 0 && refusals.length === 0 && ({ unchanged: true } as const);
-    return { ...preview, ...unchanged, warnings: distinct([...warnings, ...preview.warnings]), refusals };
+    const alsoAgreed = made.flatMap((change) => change.alsoAgreed ?? []);
+    const digest = previewDigest(preview, alsoAgreed);
+    return { ...preview, ...unchanged, warnings: distinct([...warnings, ...preview.warnings]), digest, refusals };
+  }
+
+  /** Returns the effect of a change, without making it. Rejects if the change would be refused. */
+  async preview(mutation: Mutation): Promise<Preview> {
+    const { refusals, ...preview } = await this.previewAll([mutation]);
+    const [refusal] = refusals;
+    if (refusal !== undefined) throw new HoldfastError(refusal.code, refusal.message);
+    return preview;
+  }
+
+  /** Rejects unless a change still has the effect that was confirmed. It comes before `plan`, which may fix things. */
+  async confirm(mutation: Mutation, digest: string): Promise<void> {
+    refuseOutdated(await this.preview(mutation), digest);
+  }
+
+  /** The same for a list, before `planAll`. */
+  async confirmAll(mutations: readonly Mutation[], digest: string): Promise<void> {
+    refuseOutdated(await this.previewAll(mutations), digest);
   }
 
   /** Tries out a list of changes without making them. Rejects with HF_NO_QUORUM. */

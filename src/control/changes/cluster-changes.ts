@@ -1,6 +1,5 @@
 /** Commits and previews requested changes. A worker plans each one (change-planner.ts), and the agent submits it. */
 
-import { HoldfastError } from '../../core/errors.js';
 import { noEffect, type Preview } from '../../core/explain/preview.js';
 import type { ForwardedRequest } from '../../core/protocol/messages.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
@@ -11,6 +10,7 @@ import { createWork } from '../work.js';
 import { inPlace, submitWithWarnings, type Workers } from '../workers.js';
 import { type ErrorAnswer, failed, inRounds } from './change-list.js';
 import { ChangePlanner, distinct, type ListPreview, type PlanningPorts, type Rehearsal } from './change-planner.js';
+import { previewDigest, refuseOutdated } from './consent.js';
 import { forcedQuorumPlan } from './forced-quorum.js';
 import { InFlight } from './in-flight.js';
 import { noHosts, type PlannedChange } from './planned-change.js';
@@ -36,6 +36,9 @@ export interface ChangeOptions extends Partial<Pick<PlanningPorts, 'veto' | 'hos
 /** Changes that are in progress together share disk writes and messages. */
 const maxAtOnce = 50;
 
+/** Forcing quorum has no forecast. What the user agrees to is in the request: the nodes that are off. */
+const unforecast: Preview = { ...noEffect, digest: previewDigest(noEffect) };
+
 /** A `signal` ends the work on a request, unless its command has been submitted. */
 export class ClusterChanges {
   readonly #agent: ControlledAgent;
@@ -58,25 +61,34 @@ export class ClusterChanges {
   /**
    * Resolves when the change is committed. Rejects with HF_OUTCOME_UNKNOWN if it may still be.
    * @param user who requests it, for the log
+   * @param digest that of the preview which the user has confirmed. Rejects with HF_PREVIEW_OUTDATED if it no longer holds.
    */
-  async mutate(mutation: Mutation, user?: string, signal?: AbortSignal): Promise<Committed> {
-    const here = () => this.#commit(mutation, user ?? null, signal);
+  async mutate(mutation: Mutation, user?: string, signal?: AbortSignal, digest?: string): Promise<Committed> {
+    const here = () => this.#commit(mutation, user ?? null, signal, digest);
     if (mutation.path !== '/v1/resources') return here();
-    return this.guests.add(mutation.body, { user: user ?? null, isDryRun: false }, here);
+    return this.guests.add(
+      mutation.body,
+      { user: user ?? null, isDryRun: false, ...(digest !== undefined && { digest }) },
+      here,
+    );
   }
 
   /** Carries out what another node has forwarded. */
   async serve(request: Exclude<ForwardedRequest, { kind: 'record' }>): Promise<unknown> {
     if (request.kind === 'guests') return this.guests.here();
     const mutation = parseMutation('/v1/resources', '', JSON.parse(request.body));
-    return request.isDryRun ? this.#previewOne(mutation) : this.#commit(mutation, request.user);
+    return request.isDryRun
+      ? this.#previewOne(mutation)
+      : this.#commit(mutation, request.user, undefined, request.digest);
   }
 
-  async #commit(mutation: Mutation, user: string | null, signal?: AbortSignal): Promise<Committed> {
+  async #commit(mutation: Mutation, user: string | null, signal?: AbortSignal, digest?: string): Promise<Committed> {
+    // A change that is about to be committed may alter the effect. Without quorum, none is.
+    if (digest !== undefined && mutation.path !== '/v1/force-quorum') await this.#inFlight.now()?.();
     const earlier = this.#inFlight.now();
-    let submitted = await this.#submit(mutation, user, signal);
+    let submitted = await this.#submit(mutation, user, signal, digest);
     if (submitted.change.unchanged && earlier !== null)
-      submitted = await earlier().then(() => this.#submit(mutation, user, signal));
+      submitted = await earlier().then(() => this.#submit(mutation, user, signal, digest));
     const { change, committed, sideEffects } = submitted;
     return withWarnings(await this.#finish(change, await committed, user), sideEffects);
   }
@@ -84,14 +96,17 @@ export class ClusterChanges {
   /**
    * Makes changes to existing resources in this order, and returns the result of each. They are checked together, as in
    * their preview. The last one that is made has the warnings about their side effects.
+   * @param digest see `mutate`; none of the changes is made if it no longer holds
    */
   async mutateAll(
     mutations: readonly Mutation[],
     user: string,
     signal?: AbortSignal,
+    digest?: string,
   ): Promise<(Committed | ErrorAnswer)[]> {
     await this.#inFlight.now()?.();
     const { committed, sideEffects } = await this.#workers.run('change', signal, async (work) => {
+      if (digest !== undefined) await work.confirmAll(mutations, digest);
       const planned = await work.planAll(mutations);
       const commands = planned.flatMap((each) => ('error' in each || each.unchanged ? [] : each.command));
       return submitWithWarnings(work, commands, () => this.#commitAll(planned, user, signal));
@@ -126,13 +141,15 @@ export class ClusterChanges {
     return { index, subject, comigrated, ...(unchanged && { unchanged }), warnings: distinct(warnings) };
   }
 
-  async #submit(mutation: Mutation, user: string | null, signal: AbortSignal | undefined) {
+  async #submit(mutation: Mutation, user: string | null, signal: AbortSignal | undefined, digest: string | undefined) {
     // This is the last resort of a broken cluster, so it depends on as little as possible.
     if (mutation.path === '/v1/force-quorum') {
       const change = await this.#planner.plan(mutation);
+      if (digest !== undefined) refuseOutdated(unforecast, digest);
       return { change, committed: this.#agent.request(change.command, user), sideEffects: [] };
     }
     return this.#workers.run('change', signal, async (work) => {
+      if (digest !== undefined) await work.confirm(mutation, digest);
       // Whether the node is still heard has to be decided from what the agent knows now, and not from a copy.
       const planner = mutation.path === '/v1/nodes/{node}/confirm-off' ? this.#planner : work;
       const change = await planner.plan(mutation);
@@ -152,7 +169,7 @@ export class ClusterChanges {
     if (mutation.path === '/v1/force-quorum') {
       await this.#planner.plan(mutation, false);
       const { nowMs } = managerInputOf(this.#agent);
-      return { ...noEffect, warnings: forcedQuorumPlan(this.#agent.node, clusterOf(this.#agent), nowMs).risks };
+      return { ...unforecast, warnings: forcedQuorumPlan(this.#agent.node, clusterOf(this.#agent), nowMs).risks };
     }
     const here = () => this.#previewOne(mutation, signal);
     return mutation.path === '/v1/resources'
@@ -160,11 +177,8 @@ export class ClusterChanges {
       : here();
   }
 
-  async #previewOne(mutation: Mutation, signal?: AbortSignal): Promise<Preview> {
-    const { refusals, ...preview } = await this.previewAll([mutation], signal);
-    const [refusal] = refusals;
-    if (refusal !== undefined) throw new HoldfastError(refusal.code, refusal.message);
-    return preview;
+  #previewOne(mutation: Mutation, signal?: AbortSignal): Promise<Preview> {
+    return this.#workers.run('preview', signal, async (work) => work.preview(mutation));
   }
 
   /** Returns the combined effect of several changes, without making them. Rejects with HF_NO_QUORUM. */

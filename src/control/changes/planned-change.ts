@@ -72,6 +72,8 @@ export interface PlannedChange {
   readonly unchanged?: true;
   /** The nodes on which the new resources are already running, by sid. */
   readonly found?: ReadonlyMap<string, number> | undefined;
+  /** What a confirmation covers although no forecast shows it, such as a deleted rule. Only digests read these facts. */
+  readonly alsoAgreed?: readonly string[];
   /** The client accepts what the checks object to. */
   readonly isForced?: boolean;
 }

@@ -150,11 +150,6 @@ function remedyFor({ state }: ChangeContext, { sid, nodeId, stopFailed }: Servic
   return `find out why ${node} cannot stop it, or reboot ${node}, then run 'holdfast retry ${sid}'`;
 }
 
-export function planRemove({ state }: ChangeContext, name: string, purge: boolean): PlannedChange {
-  const { sid } = serviceNamed(state, name);
-  return planned(sid, { type: 'resource-remove', sid, purge });
-}
-
 /** @param timeoutS 0 forces the stop at once; null leaves the limit to the resource agent */
 export function planStop(context: ChangeContext, name: string, timeoutS: number | null): PlannedChange {
   const { sid, state, reason } = serviceNamed(context.state, name);

@@ -41,6 +41,8 @@ export interface Preview {
   readonly unchecked?: readonly string[];
   /** For instance rules that would no longer be in force. */
   readonly warnings: readonly string[];
+  /** A change that is sent with `?preview=DIGEST` is made only if it still has this effect. Older agents give none. */
+  readonly digest?: string;
 }
 
 export const noEffect: Preview = {

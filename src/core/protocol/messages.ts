@@ -351,6 +351,8 @@ export type ForwardedRequest =
       readonly body: string;
       readonly user: string | null;
       readonly isDryRun: boolean;
+      /** From version 6: that of the preview which the user has confirmed. */
+      readonly digest?: string;
     };
 
 /** `answer` is JSON. A newer agent may know more error codes. */

@@ -51,7 +51,7 @@ export class SimulatedAgents {
     if ('events' in route) return notHere();
     // As on a socket, a field without a value does not arrive.
     const sent: unknown = JSON.parse(JSON.stringify(body));
-    if ('act' in route) return route.act(sent, control, changes, pageUser);
+    if ('act' in route) return route.act(sent, control, changes, pageUser, query);
     return change(control, changes, route, { name, query, body: sent, user: pageUser });
   }
 
