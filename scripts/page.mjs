@@ -27,7 +27,15 @@ async function bundle(entry, options) {
   return outputFiles;
 }
 
+/** An alias can replace only a package, and not a file. */
+const withoutOpenApi = {
+  name: 'without-openapi',
+  setup: ({ onResolve }) =>
+    onResolve({ filter: /^\.\/openapi\.js$/ }, () => ({ path: file('src/page/shims/openapi.ts') })),
+};
+
 const [worker] = await bundle('src/page/simulator/worker.ts', {
+  plugins: [withoutOpenApi],
   alias: {
     'node:crypto': file('src/page/shims/crypto.ts'),
     'node:util': file('src/page/shims/util.ts'),

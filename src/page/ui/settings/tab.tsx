@@ -34,9 +34,11 @@ export function SettingsTab() {
           }
         >
           <Facts
-            term="31ch"
+            term="24ch"
             rows={optionRows.flatMap(([name, row]) =>
-              optionTopics[name] === topic ? [[row.pveName, shownOption(row, options[name]) || 'none'] as const] : [],
+              optionTopics[name] === topic
+                ? [[row.pveName, <Value key={name} text={shownOption(row, options[name])} help={row.help} />] as const]
+                : [],
             )}
           />
         </Section>
@@ -62,6 +64,15 @@ export function SettingsTab() {
       </Section>
       <Mutes />
     </div>
+  );
+}
+
+function Value({ text, help }: { text: string; help: string }) {
+  return (
+    <>
+      <div>{text || 'none'}</div>
+      <small className="subtle">{help}</small>
+    </>
   );
 }
 
