@@ -8,7 +8,7 @@ import { root, until } from '../../scripts/labs/command.js';
 import { repair } from '../../scripts/labs/runner/node-faults.js';
 import { WebServer } from '../../scripts/labs/stages.js';
 import { needsRoot } from '../fixtures/needs-root.js';
-import { browserFor, confirmChange, headline, resource } from '../fixtures/page/browser.js';
+import { browserFor, button, confirmChange, dialog, headline, resource } from '../fixtures/page/browser.js';
 
 /** For everything that a busy host may need longer for than the protocol does. */
 const patienceMs = 120_000;
@@ -47,27 +47,35 @@ t.test('the page shows a failover, and changes the cluster if it may', needsRoot
   context.setDefaultTimeout(patienceMs);
   const page = await context.newPage();
   await page.goto(await nextLink());
-  // The watchdogs of the lab are emulated.
-  const calm = /^1 of 1 resource is running, but node1, node2 and node3 are not protected$/;
-  await headline(page, calm);
+  const calm = () => page.getByText('3 of 3 up').waitFor();
+  const runsOn = (node: number | null) =>
+    resource(page, sid)
+      .filter({ hasText: new RegExp(`Running.*node${node}`) })
+      .waitFor();
+  await calm();
+  await runsOn(victim);
 
   await lab.cut(victim);
-  await headline(page, new RegExp(`^node${victim} is unreachable. ocf:web starts elsewhere in \\d+ s$`));
-  await headline(page, new RegExp(`^ocf:web is running again, \\d+ s after node${victim} failed$`));
-  const elsewhere = await lab.runsOn(sid, [witness]);
-  t.match((await page.getByRole('list', { name: `Resources on node${elsewhere}` }).textContent()) ?? '', sid);
+  await headline(page, new RegExp(`node${victim} is unreachable`));
+  const elsewhere = await until(
+    'the failover',
+    () =>
+      lab.runsOn(
+        sid,
+        lab.machines.filter((node) => node !== victim),
+      ),
+    patienceMs,
+  );
+  await runsOn(elsewhere);
   await repair(lab, victim);
-  await headline(page, calm);
+  await calm();
 
   const [other = 0] = lab.machines.filter((node) => node !== elsewhere);
-  await resource(page, sid).click();
-  await page.getByText('Move it', { exact: true }).click();
-  await page.getByRole('combobox', { name: /^To/ }).selectOption(`node${other}`);
-  await page.getByRole('button', { name: 'Migrate', exact: true }).click();
-  const question = page.getByRole('dialog');
-  t.match((await question.textContent()) ?? '', `${sid} stops on node${elsewhere}, and starts on node${other}`);
+  await button(page, `Relocate ${sid}`).click();
+  await page.getByRole('combobox', { name: 'To node' }).selectOption(`node${other}`);
+  await dialog(page).getByText(`stops on node${elsewhere}, and starts on node${other}`).waitFor();
   t.equal(await lab.runsOn(sid), elsewhere, 'nothing moves before a person has seen this');
-  await confirmChange(page, 'Migrate');
+  await confirmChange(page, 'Relocate');
   const isThere = async () => (await lab.runsOn(sid)) === other;
   t.ok(await until('the service to move', isThere, patienceMs));
 
@@ -77,7 +85,7 @@ t.test('the page shows a failover, and changes the cluster if it may', needsRoot
   t.ok(answered > 0, 'some of a thousand clients get an answer');
   t.equal(after?.epoch, before?.epoch, 'the agent has sent its heartbeats all the while');
   t.ok(after?.lease.held);
-  await headline(page, calm);
+  await calm();
 });
 
 /** Asks a thousand times at once, as often as it goes for some seconds. Returns the number of answers. */

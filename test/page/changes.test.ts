@@ -5,12 +5,13 @@ import type { Mutation } from '../../src/control/changes/table.js';
 import type { ShownResource } from '../../src/control/control.js';
 import type { Preview } from '../../src/core/explain/preview.js';
 import { resourceSettings, settingDefaults } from '../../src/core/state/settings.js';
-import { changeFrom, settingRows, withChange } from '../../src/page/entered-settings.js';
+import { changeFrom, settingRows } from '../../src/page/entered-settings.js';
 import { requestOf } from '../../src/page/requests.js';
 import { isHarmless } from '../../src/page/text/consequences.js';
 import { everything, found } from '../../src/page/text/resources.js';
 import { moveText, quietChanges } from '../../src/status/moves.js';
 import { plainResource } from '../fixtures/agent/fake-agent-control.js';
+import { someService } from '../fixtures/page/live-page.js';
 
 const quiet: Preview = { refused: null, before: {}, after: {}, moves: [], unplaced: [], staying: [], warnings: [] };
 const maintenance: Mutation = { path: '/v1/nodes/{node}/maintenance', name: 'node1', body: { enabled: true } };
@@ -66,10 +67,9 @@ t.test('only what the user has touched and changed is sent', async (t) => {
     ...{ options: { parameters: { password: ' new ' } }, unset: ['param.port'] },
   });
   const both = { ...before, parameters: { group: 'dba' } };
-  const after = (...fields: Parameters<typeof entered>) =>
-    withChange(both, changeFrom(entered(...fields), both, settingDefaults));
-  t.strictSame(after({ group: '' }), { ...both, group: null }, 'a parameter may have the name of a setting');
-  t.strictSame(after({}, { group: '' }), { ...both, parameters: {} });
+  const unset = (...fields: Parameters<typeof entered>) => changeFrom(entered(...fields), both, settingDefaults).unset;
+  t.strictSame(unset({ group: '' }), ['setting.group'], 'a parameter may have the name of a setting');
+  t.strictSame(unset({}, { group: '' }), ['param.group']);
   t.throws(() => changeFrom(entered({ maxRestart: '1000' }), null, settingDefaults), {
     ...{ code: 'HF_ARGUMENT', message: 'Max restart must be an integer from 0 to 100, not "1000"' },
   });
@@ -88,14 +88,19 @@ t.test('each change has its request', async (t) => {
 });
 
 t.test('resources are found by all words, and sorted', async (t) => {
-  const service = (sid: string, node: string, state: 'started' | 'error' = 'started') => ({
-    ...{ sid, state, requested: 'started', node, runsOn: node, target: null, detail: null, group: 'shop' },
-    ...{ isBroken: false, isMissing: false, arrivesOn: null, title: '', comment: '' },
-  });
-  const all = [service('ocf:a', 'node2'), service('ocf:b', 'node1'), service('ocf:c', 'node1', 'error')];
-  const sids = (search: Partial<typeof everything>) => found(all, { ...everything, ...search }).map(({ sid }) => sid);
-  t.same(sids({ text: 'NODE1 shop' }), ['ocf:b', 'ocf:c']);
-  t.same(sids({ kind: 'error' }), ['ocf:c']);
-  t.same(sids({ by: 'state' }), ['ocf:c', 'ocf:a', 'ocf:b']);
-  t.same(sids({ by: 'node' }), ['ocf:b', 'ocf:c', 'ocf:a']);
+  const all = [
+    someService('ocf:a', 'node2', { group: 'shop' }),
+    someService('ocf:b10', 'node1', { group: 'shop' }),
+    someService('ocf:b9', 'node1'),
+    someService('ocf:c', 'node1', { group: 'shop', activity: 'failed' }),
+  ];
+  const sids = (search: Partial<typeof everything>) =>
+    found(all, { ...everything, ...search }, new Set(['ocf:b10']))
+      .map(({ sid }) => sid.slice('ocf:'.length))
+      .join();
+  t.equal(sids({}), 'c,b10,a,b9', 'those in trouble come first');
+  t.equal(sids({ text: 'NODE1 shop', by: 'name' }), 'b10,c');
+  t.equal(sids({ activity: 'failed' }), 'c');
+  t.equal(sids({ by: 'state' }), 'c,a,b9,b10');
+  t.equal(sids({ by: 'node' }), 'b9,b10,c,a');
 });

@@ -1,66 +1,96 @@
-/** The daily work on the page of a live cluster, in a real browser. */
+/** The requests that the page sends for the daily work, in a real browser. */
 
-import type { Page } from 'playwright-core';
 import t from 'tap';
-import { accessibilityFaults } from '../../scripts/labs/browser.js';
 import { HoldfastError } from '../../src/core/errors.js';
-import { button, confirmChange, headline, resource, until } from '../fixtures/page/browser.js';
+import type { Preview } from '../../src/core/explain/preview.js';
+import { button, choose, confirmChange, dialog, headline, until, visit } from '../fixtures/page/browser.js';
 import { clusterOf, openLivePage, someNode, someService } from '../fixtures/page/live-page.js';
 
-const markup = '<img src=x><b>bold</b>';
-const nodes = [someNode(1), someNode(2, { state: 'maintenance', maintenance: true }), someNode(3)];
-const services = [
-  someService('vm:db', 'node2', { state: 'migrate', running: false, target: 'node3', detail: '40 % copied' }),
-  someService('vm:mail', 'node3', { title: markup, comment: markup }),
-  someService('vm:web', 'node1'),
-];
-const quiet = { refused: null, before: {}, after: {}, moves: [], unplaced: [], staying: [], warnings: [] };
-const card = (page: Page, name: string) => page.getByRole('article', { name });
-const focused = (page: Page, text: string) => page.locator(':focus').filter({ hasText: text }).waitFor();
+const nodes = [someNode(1), someNode(2), someNode(3)];
+const services = [someService('ocf:db', 'node2'), someService('ocf:web', 'node1')];
+const quiet: Preview = { refused: null, before: {}, after: {}, moves: [], unplaced: [], staying: [], warnings: [] };
 
-t.test('a migrating VM stays on its card, and the node must not be rebooted', async (t) => {
+t.test('nothing is interrupted before the user has seen the effect', async (t) => {
   const { page, control } = await openLivePage(t, clusterOf(nodes, services));
-  await headline(page, /^vm:db is moving/);
-  t.match(await card(page, 'node2').textContent(), /Do not reboot.*vm:db/);
-  t.match(await card(page, 'node3').textContent(), /vm:db.*arriving from node2/);
-  t.equal(await page.getByText('Not running', { exact: true }).count(), 0);
-  const empty = someNode(2, { state: 'maintenance', maintenance: true, services: 0, empty: true, otherGuests: 0 });
-  control.report = clusterOf([someNode(1), empty, someNode(3)], [someService('vm:db', 'node3')]);
-  await card(page, 'node2').getByText('Safe to reboot').waitFor();
-  control.report = clusterOf([someNode(1), empty, { ...empty, nodeId: 3, name: 'node3' }], []);
-  await card(page, 'node2').getByText('Reboot it only while node3 is up').waitFor();
+  const adoption = { sid: 'ocf:ip', from: null, to: 'node2', how: 'adopt', reason: 'found' } as const;
+  control.foretold = { ...control.foretold, moves: [adoption, ...control.foretold.moves], interrupted: ['ocf:web'] };
+  await choose(page, 'ocf:web', 'Restart');
+  const told = await page.getByRole('dialog', { name: 'Restart ocf:web?' }).textContent();
+  t.match(
+    told,
+    /1 resource will be interrupted.*ocf:webstops on node1, and starts on node2.*ocf:ipis adopted on node2/,
+  );
+  t.match(told, /ocf:db: no node has room/);
+  t.match(told, /node3 was not heard/);
+  t.match(told, /holdfast restart ocf:web/);
+  await page.keyboard.press('Enter');
+  await dialog(page).waitFor({ state: 'hidden' });
+  t.same(control.mutations, [], 'Enter does not confirm');
+
+  // A change that interrupts nothing needs no confirmation, but a removal always does.
+  control.foretold = quiet;
+  await choose(page, 'node1', 'Start maintenance');
+  await until(() => control.mutations.length > 0);
+  t.same(control.mutations, [{ path: '/v1/nodes/{node}/maintenance', name: 'node1', body: { enabled: true } }]);
+  await choose(page, 'ocf:web', 'Stop and remove');
+  await dialog(page).getByRole('checkbox').check();
+  await until(() => control.previews.at(-1)?.path === '/v1/resources/{sid}/remove');
+  t.equal(control.mutations.length, 1);
+  await confirmChange(page, 'Remove');
+  await until(() => control.mutations.length > 1);
+  t.match(control.mutations[1], { path: '/v1/resources/{sid}/remove', name: 'ocf:web', body: { purge: true } });
+});
+
+t.test('rules, groups and options change only after a confirmation', async (t) => {
+  const { page, control } = await openLivePage(t, clusterOf(nodes, services));
+  const options = { resources: ['ocf:web', 'ocf:db'], affinity: 'positive' } as const;
+  await control.mutate({ path: '/v1/rules', name: '', body: { id: 'r1', type: 'resource-affinity', ...options } });
+  await control.mutate({ path: '/v1/groups', name: '', body: { name: 'g', nodes: [{ name: 'node1', priority: 1 }] } });
+  control.mutations.length = 0;
+  control.foretold = quiet;
+  await visit(page, '/rules');
+  for (const subject of ['the rule r1', 'the group g']) {
+    await choose(page, subject, 'Remove');
+    await page.getByRole('dialog', { name: `Remove ${subject}?` }).waitFor();
+    await confirmChange(page, 'Cancel');
+  }
+  await visit(page, '/settings');
+  await button(page, 'Edit: Rebalancing').click();
+  await page.getByLabel('ha-auto-rebalance-hold-duration').fill('6');
+  await button(page, 'Preview').press('ArrowLeft');
+  await button(page, 'Preview').click();
+  await dialog(page).getByText('duration changes from 3 to 6').waitFor();
+  t.same(control.mutations, []);
+  await confirmChange(page, 'Change options');
+  await until(() => control.mutations.length > 0);
+  t.strictSame(control.mutations, [{ path: '/v1/options', name: '', body: { autoRebalanceHoldS: 60 } }]);
+});
+
+t.test('a refusal is shown, and cannot be confirmed', async (t) => {
+  const { page, control } = await openLivePage(t, clusterOf(nodes, services));
+  control.foretold = { ...quiet, refused: 'ocf:web depends on ocf:db: change it first' };
+  await choose(page, 'ocf:db', 'Disable');
+  t.match(await dialog(page).textContent(), /This cannot be done.*ocf:web depends on ocf:db: change it first/);
+  t.same(await dialog(page).locator('footer button').allTextContents(), ['Close']);
+  t.same(control.mutations, []);
 });
 
 t.test('several resources change after one preview, without those that are refused or hidden', async (t) => {
-  const { page, control } = await openLivePage(t, clusterOf(nodes, services));
+  const all = ['db', 'mail', 'web'].map((name) => someService(`vm:${name}`, 'node1'));
+  const { page, control } = await openLivePage(t, clusterOf(nodes, all));
   control.refused.set('vm:db', new HoldfastError('HF_CONFLICT', 'vm:db is migrating'));
   await page.getByLabel('Check all that match').check();
-  const bulk = page.getByRole('form', { name: 'Checked resources' });
+  const bulk = page.getByRole('group', { name: 'Checked resources' });
   await bulk.getByRole('button', { name: 'Restart' }).click();
   const told = await page.getByRole('dialog', { name: 'Restart 2 resources?' }).textContent();
-  t.match(told, /Refused, and left outvm:db is migratingWarnings.*holdfast restart vm:mail vm:web/);
+  t.match(told, /refused, and left outvm:db is migrating.*holdfast restart vm:mail vm:web/);
   await confirmChange(page, 'Cancel');
-  await page.getByLabel('Search resources').fill('web');
-  await bulk.getByLabel('Target node').selectOption('node3');
+  await page.getByLabel('Filter the resources').fill('web');
   await bulk.getByRole('button', { name: 'Migrate' }).click();
+  await page.getByRole('combobox', { name: 'To node' }).selectOption('node3');
   await confirmChange(page, 'Migrate');
   await page.getByText('Requested the migration of vm:web to node3.').waitFor();
   t.same(control.mutations, [{ path: '/v1/resources/{sid}/migrate', name: 'vm:web', body: { node: 'node3' } }]);
-});
-
-t.test('an editor sends only what the user has changed', async (t) => {
-  const { page, control } = await openLivePage(t, clusterOf(nodes, services));
-  const first = { name: 'node1', priority: 2 };
-  await control.mutate({ path: '/v1/groups', name: '', body: { name: 'g', nodes: [first], restricted: true } });
-  control.mutations.length = 0;
-  control.foretold = quiet;
-  await page.getByText('Groups (1)').click();
-  await button(page, 'Edit the group g').click();
-  await page.getByRole('checkbox', { name: 'node3' }).check();
-  await confirmChange(page, 'Save group');
-  await until(() => control.mutations.length > 0);
-  const body = { nodes: [first, { name: 'node3', priority: 0 }], unset: [] };
-  t.same(control.mutations, [{ path: '/v1/groups/{group}', name: 'g', body }]);
 });
 
 t.test('the picker offers no stale copy, adds nothing after Cancel, and reports an unknown outcome', async (t) => {
@@ -70,10 +100,10 @@ t.test('the picker offers no stale copy, adds nothing after Cancel, and reports 
   const previews: (() => void)[] = [];
   control.preview = () => new Promise((resolve) => previews.push(() => resolve(quiet)));
   const add = async (): Promise<void> => {
-    await button(page, 'Add VMs').click();
+    await button(page, 'Add resource').click();
     await page.getByLabel('vm:new on node3').check();
     t.ok(await page.getByLabel('vm:new on node1').isDisabled());
-    await button(page, 'Add 1').click();
+    await confirmChange(page, 'Add');
     await until(() => previews.length > 0);
   };
   await add();
@@ -85,66 +115,75 @@ t.test('the picker offers no stale copy, adds nothing after Cancel, and reports 
   t.same(control.mutations, []);
   control.refusal = new HoldfastError('HF_OUTCOME_UNKNOWN', 'node3 has not answered');
   previews.shift()?.();
-  await page.getByRole('dialog', { name: 'The outcome is unknown' }).waitFor();
+  await page.getByText('The outcome is unknown').waitFor();
   t.same(control.mutations, [{ path: '/v1/resources', name: '', body: { sid: 'vm:new', source: 'node3' } }]);
 });
 
-t.test('the focus follows the selection, and a reload keeps it', async (t) => {
-  const { page } = await openLivePage(t, clusterOf(nodes, services));
-  await resource(page, 'vm:web').focus();
-  await page.keyboard.press('Enter');
-  await page.locator('aside :focus').waitFor();
-  await page.keyboard.press('Escape');
-  await page.locator('main :focus').waitFor();
-  await focused(page, 'vm:web');
-  await page.keyboard.press('Enter');
-  await page.reload();
-  const title = page.getByRole('heading', { name: 'vm:web', exact: true });
-  await title.waitFor();
-  t.ok(await title.isVisible());
-});
-
-t.test('a user without rights sees no control, whatever the server allows', async (t) => {
-  const { page } = await openLivePage(t, clusterOf(nodes, services), { uid: 1_000 });
-  await resource(page, 'vm:web').click();
-  await page.getByText('Node by node').waitFor();
-  t.same(await page.getByRole('button', { name: /^(Add|Stop|Restart|Remove|Migrate)/ }).allTextContents(), []);
-  t.equal(await page.getByRole('checkbox').count(), 0);
-});
-
-t.test("axe-core finds nothing, and users' text stays text", async (t) => {
+t.test('an OCF resource is added with the fields of its metadata, and nothing is prefilled', async (t) => {
   const { page, control } = await openLivePage(t, clusterOf(nodes, services));
-  const task = { kind: 'migrate', from: 'node2', to: 'node3', beganMs: 1, endedMs: null, index: null } as const;
-  control.knownTasks = [{ ...task, sid: 'vm:db', state: 'running', detail: markup, user: markup }];
-  control.unmanaged = { guests: [{ sid: 'vm:new', node: 'node3', title: markup, isRunning: true }], unknown: [] };
-  await control.mutate({ path: '/v1/groups', name: '', body: { name: 'g', comment: markup } });
-  const check = async (what: string): Promise<void> => {
-    t.equal(await page.locator('img').count(), 0, what);
-    for (const colorScheme of ['light', 'dark'] as const) {
-      await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
-      t.same(await accessibilityFaults(page), [], `${what}, ${colorScheme}`);
-    }
-    await page.keyboard.press('Escape');
+  control.foretold = quiet;
+  const agent = 'ocf:heartbeat:IPaddr2';
+  const parameters = ['ip', 'nic'].map((name) => ({
+    name,
+    required: name === 'ip',
+    summary: '',
+    type: 'string',
+    default: 'x',
+  }));
+  control.installed = { [agent]: { agent, summary: 'an address', parameters } };
+  await button(page, 'Add resource').click();
+  await page.getByLabel('Type').selectOption('ocf');
+  await page.getByLabel('Agent').selectOption(agent);
+  await confirmChange(page, 'Add');
+  await dialog(page).getByText('Enter a name.').waitFor();
+  await page.getByLabel('Name').fill('ip');
+  await page.getByRole('textbox', { name: /^ip/ }).fill('10.0.0.7');
+  await button(page, 'More settings').click();
+  await page.getByLabel('Topic').selectOption({ label: 'After a failure' });
+  await page.getByLabel('Max restart').fill('3');
+  await confirmChange(page, 'Add');
+  await until(() => control.mutations.length > 0);
+  t.same(control.mutations, [
+    { path: '/v1/resources', name: '', body: { sid: 'ocf:ip', agent, parameters: { ip: '10.0.0.7' }, maxRestart: 3 } },
+  ]);
+});
+
+t.test('a changed parameter leaves the others as they are, and a reader sees no values', async (t) => {
+  const agent = 'ocf:test:db';
+  const parameters = ['user', 'password', 'script'].map((name) => ({
+    ...{ name, required: true, summary: '', type: 'string', default: null },
+  }));
+  const open = async (mayChange: boolean) => {
+    const live = await openLivePage(t, clusterOf(nodes, services), { mayChange });
+    const body = { agent, parameters: { user: 'old', password: ' secret ', script: 'one\ntwo' }, unset: [] };
+    await live.control.mutate({ path: '/v1/resources/{sid}', name: 'ocf:db', body });
+    const answer = live.page.waitForResponse((response) => response.url().endsWith('/resources/ocf%3Adb'));
+    await visit(live.page, '/resources/ocf:db');
+    return { ...live, answer: await (await answer).json() };
   };
-  await page.getByText('Groups (1)').click();
-  await page.getByText('Rules (0)').click();
-  await page.getByRole('region', { name: 'Tasks' }).getByText(markup).first().waitFor();
-  await check('the overview');
-  for (const name of ['Add VMs', 'Add a rule', 'Edit the group g', 'Remove the group g']) {
-    await button(page, name).click();
-    await page
-      .getByRole('dialog')
-      .getByText(name === 'Add VMs' ? markup : 'Cancel')
-      .waitFor();
-    await check(name);
-  }
-  await resource(page, 'vm:mail').click();
-  await page.getByText('Node by node').waitFor();
-  await check('a resource');
-  await page.setViewportSize({ width: 390, height: 844 });
-  t.equal(await page.evaluate('document.documentElement.scrollWidth'), 390, 'nothing sticks out on a phone');
-  await card(page, 'node2')
-    .getByRole('button', { name: /^node2/ })
-    .click();
-  await check('a node on a phone');
+  const { page, control } = await open(true);
+  control.foretold = quiet;
+  control.installed = { [agent]: { agent, summary: '', parameters } };
+  control.mutations.length = 0;
+  await button(page, 'Edit: Parameters').click();
+  await page.getByRole('textbox', { name: /^user/ }).fill('new');
+  await confirmChange(page, 'Save');
+  await until(() => control.mutations.length > 0);
+  t.same(control.mutations, [
+    { path: '/v1/resources/{sid}', name: 'ocf:db', body: { parameters: { user: 'new' }, unset: [] } },
+  ]);
+  t.notMatch(await page.getByRole('main').textContent(), 'secret');
+  t.match((await open(false)).answer, { agent, parameters: { password: null } });
+});
+
+t.test('the alert for a resource in error has a button that retries it', async (t) => {
+  const failed = someService('ocf:mail', 'node3', { state: 'error', detail: 'stop failed' });
+  const { page, control } = await openLivePage(t, clusterOf(nodes, [...services, failed]));
+  await headline(page, /ocf:mail failed/);
+  await button(page, 'Retry now').click();
+  await page.getByRole('dialog', { name: 'Retry ocf:mail?' }).waitFor();
+  t.same(control.mutations, []);
+  await confirmChange(page, 'Retry');
+  await until(() => control.mutations.length > 0);
+  t.same(control.mutations, [{ path: '/v1/resources/{sid}/retry', name: 'ocf:mail', body: {} }]);
 });
