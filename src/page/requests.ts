@@ -7,7 +7,7 @@ export function requestOf({ path, name, body }: Mutation): { readonly path: stri
 }
 
 const name = '[^/]+';
-const reads = `access|status|options|rules|groups|tasks|history|incidents|doctor|resources/${name}(/explanation)?|nodes/${name}/(loss|resets)`;
+const reads = `access|status|options|rules|groups|tasks|history|incidents|doctor|resets|resources/${name}(/explanation)?|nodes/${name}/loss`;
 /**
  * Changes that shut down a node, suspend fencing, confirm that a node is off or accept a stale replica are left to the
  * command line, because one wrong click could stop resources, let them run twice, or lose data.
@@ -23,6 +23,6 @@ const changes = [
 export function needOf(method: 'GET' | 'POST', path: string): 'reading' | 'changing' | null {
   const isAmong = (patterns: string): boolean => new RegExp(`^/v1/(${patterns})$`).test(path);
   if (method === 'POST') return isAmong(changes) ? 'changing' : null;
-  // Only the forms ask for these, and the agent runs programs for them.
-  return isAmong(reads) ? 'reading' : isAmong(`guests|agents(/${name})?`) ? 'changing' : null;
+  // For these, the agent runs programs or asks other nodes.
+  return isAmong(reads) ? 'reading' : isAmong(`guests|agents(/${name})?|nodes/${name}/resets`) ? 'changing' : null;
 }

@@ -20,11 +20,11 @@ async function start(t: Test) {
 }
 
 /** Submits the form, confirms its preview if it has one, and waits for the result. */
-async function save(page: Page, name: string, done: string, confirmation = name): Promise<void> {
+async function save(page: Page, name: string, done: string): Promise<void> {
   await confirmChange(page, name);
   const [result, question] = [page.getByText(done).last(), page.getByRole('dialog', { name: /\?$/ })];
   await result.or(question).first().waitFor();
-  if (await question.isVisible()) await confirmChange(page, confirmation);
+  if (await question.isVisible()) await confirmChange(page, name);
   await result.waitFor();
   await page.getByRole('button', { name: /^Close .* alert/ }).click();
 }
@@ -75,7 +75,7 @@ t.test('a form follows the cluster, and changes only what the user has changed',
   await t.test('a group', async (t) => {
     await button(page, 'Edit the group g').click();
     await page.getByRole('checkbox', { name: 'node3' }).check();
-    await page.getByLabel('Priority of node3').fill('100000');
+    await page.getByLabel('Priority of node3').fill('10000000');
     await confirmChange(page, 'Save group');
     await page.getByText('The priority of node3 must be').waitFor();
     await page.getByLabel('Priority of node3').fill('1');
@@ -101,7 +101,8 @@ t.test('a form follows the cluster, and changes only what the user has changed',
     await confirmChange(page, 'Preview');
     await page.getByText('overcommit changes from no to yes').waitFor();
     await run('options max_workers=7');
-    await save(page, 'Change options', 'Saved the cluster options.');
+    await confirmChange(page, 'Change options');
+    await page.getByText('Saved the cluster options.').waitFor();
     t.match(await read('options'), { overcommit: true, maxWorkers: 7 });
   });
 

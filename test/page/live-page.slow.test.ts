@@ -92,7 +92,8 @@ t.test('a node is not safe to reboot while a VM is leaving it', async (t) => {
 });
 
 t.test('the keyboard leads to a resource and back, and so do Back and a reload', async (t) => {
-  const { page } = await openLivePage(t, clusterOf(nodes, services));
+  // This agent cannot ask node2 for its resets.
+  const { page } = await openLivePage(t, clusterOf(nodes, services), { isIsolated: true });
   const title = (name: string | RegExp) => page.getByRole('heading', { level: 1, name }).waitFor();
   await resource(page, 'vm:web').waitFor();
   await page.keyboard.press('/');

@@ -82,7 +82,7 @@ export function NodePage({ name, silence }: { name: string; silence: Silence | n
         </div>
       )}
       <ResourceList services={status.services.filter((each) => placeOf(each) === name)} />
-      {silence === null && <Resets name={name} />}
+      {silence === null && <Resets node={node} />}
       <EventLog about={({ text }) => text.split(/[^\w.-]|\.$/).includes(name)} />
     </Subpage>
   );

@@ -1,15 +1,34 @@
 /** What `holdfast why` knows about the resets of a node. */
 
-import { useTools } from '../context.js';
+import type { ResetsReport } from '../../../resets/report.js';
+import { conditions } from '../../../status/condition.js';
+import type { NodeStatus } from '../../../status/report.js';
+import { useCluster, useTools } from '../context.js';
 import { get } from '../host.js';
 import { Answered, Trouble, useAnswer } from '../kit/answer.js';
 import { Section } from '../kit/section.js';
 import { CardBody, CodeBlock, CodeBlockCode, ExpandableSection } from '../patternfly.js';
 
-export function Resets({ name }: { name: string }) {
+export function Resets({ node: { name, condition } }: { node: NodeStatus }) {
+  const isLocal = name === useCluster().status.local.name;
+  const { propose, connection } = useTools();
+  if (isLocal) return <ResetList name={name} read={() => get(connection, '/v1/resets')} />;
+  const isAway = conditions[condition].bearing === 'bad' || condition === 'offline';
+  if (propose !== null && !isAway)
+    return <ResetList name={name} read={() => get(connection, '/v1/nodes/{node}/resets', name)} />;
+  return (
+    <Section title="Resets">
+      <CardBody>
+        {isAway ? `Only ${name} knows them, and it does not answer.` : `To see them, open this page on ${name}.`}
+      </CardBody>
+    </Section>
+  );
+}
+
+function ResetList({ name, read }: { name: string; read: () => Promise<ResetsReport> }) {
   const { connection } = useTools();
   const { timeText } = connection;
-  const answer = useAnswer(name, () => get(connection, '/v1/nodes/{node}/resets', name), 10 * connection.pollMs);
+  const answer = useAnswer(name, read, 10 * connection.pollMs);
   return (
     <Section title="Resets">
       <CardBody className="stack tight">
