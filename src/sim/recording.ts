@@ -7,7 +7,7 @@ import * as z from 'zod';
 import { HoldfastError } from '../core/errors.js';
 import { nodeNamePattern } from '../core/names.js';
 import type { Command } from '../core/state/cluster-state.js';
-import type { ServiceLoad } from '../core/state/load.js';
+import { bytesPerMiB, type ServiceLoad } from '../core/state/load.js';
 import { omittedSettings } from '../core/state/settings.js';
 import type { IncidentBook } from '../incidents/book.js';
 import { commandSchema, count, sid } from '../wire/schema.js';
@@ -31,7 +31,7 @@ export interface TimedAction {
 }
 
 export interface Recording {
-  /** In format 1, a node stays off after a reset and records no incidents. Such a run still replays as it was saved. */
+  /** In format 1, a node stays off after a reset, records no incidents and has no load. Such a run still replays as it was saved. */
   readonly holdfastRecording: 1 | 2;
   readonly seed: number;
   /** The names of the nodes. The first one has the node id 1. */
@@ -297,10 +297,18 @@ export class RecordedRun {
   }
 
   #ask(nodeId: number, command: Command, user?: string): Promise<unknown> {
+    if (command.type === 'resource-add' && this.#recording.holdfastRecording > 1) this.#giveLoad(command);
     const answer = this.world.request(nodeId, command, user);
     // It may be refused, as it was when it was recorded.
     answer.catch(() => undefined);
     return answer;
+  }
+
+  /** A resource uses the memory that it is configured with, so that its node does not look empty. */
+  #giveLoad({ sid: added, cpus, memoryMiB }: Extract<Command, { type: 'resource-add' }>): void {
+    const memoryBytes = memoryMiB * bytesPerMiB;
+    if (memoryBytes === 0 || this.world.loads.get(added) !== null) return;
+    this.world.setServiceLoad(added, { maxCpus: cpus, maxMemoryBytes: memoryBytes, memoryBytes });
   }
 }
 

@@ -61,7 +61,7 @@ t.test('the nodes get BMCs, and one of them stops answering, all with the keyboa
   t.match(steps, /network cut.*powering off.*fenced by its device.*powering on.*is running again/);
   await page.keyboard.press('Escape');
   await showTab(page, 'Activity');
-  t.match(await page.locator('.line svg').textContent(), /off, .*fenced.*, .*on/);
+  t.match(await page.locator('.timeline svg').textContent(), /off, .*fenced.*, .*on/);
   t.ok(await switchOf(page, 'Power of node3').isChecked());
   const said = await page.evaluate(() => Reflect.get(globalThis, 'said') as string[]);
   t.equal(said[0], 'node3 is isolated, so it will be powered off soon');

@@ -188,4 +188,6 @@ t.test('a directory keeps the work of two tabs, and of a tab whose command was r
   await until(() => saved('run.json').includes('"cable"'));
   await isBroken(second, 'Network of node3');
   t.equal(await controls(second).getByText('This run is not saved').count(), 0);
+  // It would keep saving while the directory is being removed.
+  await again.stop();
 });

@@ -88,14 +88,14 @@ t.test('VMs, rules, groups and maintenance, and a recording that replays the sam
   await dialog.getByRole('button', { name: 'Add rule' }).click();
   // They are on the same node, so one has to move.
   const question = page.getByRole('dialog', { name: 'Add the rule apart?' });
-  await question.getByRole('row', { name: /vm:10[17] migrates from node1 to node\d/ }).waitFor();
+  await question.getByRole('row', { name: /vm:10[17] migrates live from node1 to node\d/ }).waitFor();
   await question.getByRole('button', { name: 'Add rule' }).click();
   await main('Edit the rule apart').waitFor();
 
   await node(page, 'node1').getByRole('link').click();
   await main('Start maintenance').click();
   await dialog
-    .getByRole('row', { name: /vm:10\d migrates from node1 to node\d/ })
+    .getByRole('row', { name: /vm:10\d migrates live from node1 to node\d/ })
     .first()
     .waitFor();
   await dialog.getByRole('button', { name: 'Start maintenance' }).click();

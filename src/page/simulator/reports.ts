@@ -5,7 +5,6 @@ import { HoldfastError } from '../../core/errors.js';
 import type { LocalNode } from '../../core/node/local-node.js';
 import { problem, withoutRemedy } from '../../core/problem.js';
 import type { IncidentBook } from '../../incidents/book.js';
-import type { ResetReport, ResetsReport } from '../../resets/report.js';
 import type { RecordedRun } from '../../sim/recording.js';
 import type { HostedAgent } from '../../sim/world/agent.js';
 import type { SimNode } from '../../sim/world/node.js';
@@ -16,6 +15,8 @@ import { LossForecast } from '../../status/losses.js';
 import type { StatusReport, Warning } from '../../status/report.js';
 import { statusReport } from '../../status/status.js';
 import { warningTable } from '../../status/warnings/table.js';
+
+type Resets = ReturnType<Reports['resets']>;
 
 export const simulatedTypes = ['vm', 'ct'];
 
@@ -78,9 +79,9 @@ function recordedIncidents(
   };
 }
 
-function resetsOf({ world }: RecordedRun, host: SimNode): ResetsReport {
+function resetsOf({ world }: RecordedRun, host: SimNode): Resets {
   const wallOf = (atMs: number): number => Math.round(host.clock.wallMs() - world.nowMs + atMs);
-  const reportOf = ({ atMs, why, bootId }: Reset): ResetReport => ({
+  const reportOf = ({ atMs, why, bootId }: Reset): Resets['resets'][number] => ({
     ...(why === 'watchdog'
       ? { cause: 'watchdog-fired', summary: 'the watchdog reset the node because it was no longer petted' }
       : { cause: 'self-fenced', summary: `the node fenced itself (${why})` }),

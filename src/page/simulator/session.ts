@@ -16,7 +16,7 @@ import { Simulation } from './simulation.js';
 /** Time between two turns of the simulator. */
 export const frameMs = 33;
 /** A view of many resources takes longer to build and draw, so it is sent less often. */
-const viewMs = { least: 100, eachResource: 0.4 } as const;
+const viewMs = { least: 200, eachResource: 0.4 } as const;
 /** The most time that the simulator spends on a frame. If that is not enough, time passes more slowly than requested. */
 const workMs = 40;
 /** Simulated time that passes before the clock is checked again. */
@@ -28,13 +28,18 @@ export class SimulatorSession {
   readonly #send: (message: FromSimulator) => void;
   readonly #waiting: ToSimulator[] = [];
   #simulation: Simulation | null = null;
+  /** The run in which the simulator has failed. It can still be saved, for a bug report. */
+  #failed: Recording | null = null;
   #rewinder = new Rewinder();
   #speed: Speed = 1;
   /** The requests that have no answer yet. */
   readonly #open = new Set<number>();
   #saved = { actionCount: 0, nowMs: 0, atMs: 0 };
   #lastMs = performance.now();
+  /** 0: the user has done something, so a view is due at once. */
   #nextViewMs = 0;
+  /** The simulated time of the last view. */
+  #viewedMs = 0;
   /** Real time that the simulation has not caught up with yet. */
   #dueMs = 0;
 
@@ -67,9 +72,6 @@ export class SimulatorSession {
       this.#endRequests();
     }
   }
-
-  /** The run in which the simulator has failed. It can still be saved, for a bug report. */
-  #failed: Recording | null = null;
 
   async #carryOut(message: ToSimulator): Promise<void> {
     const simulation = this.#simulation;
@@ -178,7 +180,9 @@ export class SimulatorSession {
     this.#saveIfChanged();
     if (simulation.nowMs !== this.#saved.nowMs && nowMs - this.#saved.atMs >= saveEveryMs)
       this.#save(simulation, false);
-    if (nowMs < this.#nextViewMs) return;
+    const isUnchanged = simulation.nowMs === this.#viewedMs && this.#nextViewMs > 0;
+    if (nowMs < this.#nextViewMs || isUnchanged) return;
+    this.#viewedMs = simulation.nowMs;
     const view = simulation.view();
     this.#send({ type: 'view', view });
     this.#nextViewMs = nowMs + Math.max(viewMs.least, viewMs.eachResource * view.services.length) - frameMs / 2;

@@ -43,6 +43,9 @@ export interface SimulatorState {
   readonly served: ServedRun | null;
 }
 
+/** After a drawing, the page rests for this multiple of its duration. */
+const idleFactor = 3;
+
 export class SimulatorClient {
   #state: SimulatorState = {
     view: null,
@@ -53,6 +56,9 @@ export class SimulatorClient {
     earlierRuns: [],
     served: null,
   };
+  #drawn = this.#state;
+  #drawing: ReturnType<typeof setTimeout> | null = null;
+  #nextDrawingMs = 0;
   readonly #listeners = new Set<() => void>();
   readonly #worker = new Worker(URL.createObjectURL(new Blob([workerSource], { type: 'text/javascript' })));
   readonly #replies = new Map<number, (answer: unknown) => void>();
@@ -73,7 +79,7 @@ export class SimulatorClient {
     allowsChanges: true,
     howToChange: '',
     links: null,
-    pollMs: 250,
+    pollMs: 500,
     timeText: (wallMs) => timeText({ isLive: false }, wallMs - wallStartMs - beginMs),
   };
 
@@ -83,7 +89,7 @@ export class SimulatorClient {
     this.#begin(server).catch(({ message }: Error) => this.notify(message, true));
   }
 
-  readonly state = (): SimulatorState => this.#state;
+  readonly state = (): SimulatorState => this.#drawn;
 
   readonly subscribe = (listener: () => void): (() => void) => {
     this.#listeners.add(listener);
@@ -161,6 +167,19 @@ export class SimulatorClient {
 
   #set(changed: Partial<SimulatorState>): void {
     this.#state = { ...this.#state, ...changed };
+    // A slow computer skips states, or it would fall further and further behind the simulator's messages.
+    this.#drawing ??= setTimeout(() => this.#draw(), this.#nextDrawingMs - performance.now());
+  }
+
+  #draw(): void {
+    const beganMs = performance.now();
+    this.#drawing = null;
+    this.#drawn = this.#state;
     for (const listener of this.#listeners) listener();
+    // React has drawn by the time that this runs.
+    queueMicrotask(() => {
+      const nowMs = performance.now();
+      this.#nextDrawingMs = nowMs + idleFactor * (nowMs - beganMs);
+    });
   }
 }

@@ -11,7 +11,7 @@ export function NewCluster({ client }: { client: SimulatorClient }) {
   const [isOpen, setOpen] = useState(false);
   return (
     <>
-      <Button size="sm" variant="tertiary" onClick={() => setOpen(true)}>
+      <Button size="sm" variant="secondary" onClick={() => setOpen(true)}>
         New
       </Button>
       {isOpen && <NewClusterDialog client={client} close={() => setOpen(false)} />}

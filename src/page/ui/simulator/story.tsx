@@ -16,7 +16,7 @@ export function StoryCard({ view, act }: { view: SimulatorView; act: Act }) {
     else if (node !== undefined) act(toggled(node, accepted.part));
   };
   return (
-    <Card isCompact component="section" aria-label="What is happening">
+    <Card isCompact className="story" component="section" aria-label="What is happening">
       <CardBody className="stack tight">
         <Title headingLevel="h2" size="md">
           {headline}
