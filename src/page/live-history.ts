@@ -3,9 +3,9 @@
 import type { Proof } from '../core/fencing/proofs.js';
 import { isProof } from '../core/fencing/proofs.js';
 import { capitalized } from '../core/text.js';
-import { conditions } from '../status/condition.js';
 import type { AgentEvent, IsolationStatus, NodeStatus, StatusReport } from '../status/report.js';
 import { isKept, isUp } from '../status/running.js';
+import { conditions } from '../status/states.js';
 import {
   type History,
   type LogEntry,

@@ -1,8 +1,9 @@
 /** Searches and sorts thousands of resources. */
 
 import { compareText } from '../../core/names.js';
-import { type Activity, activities, activityText, placeOf } from '../../status/activity.js';
+import { activityText, placeOf } from '../../status/activity.js';
 import type { ServiceStatus } from '../../status/report.js';
+import { type Activity, activities } from '../../status/states.js';
 
 export const typeNames: Readonly<Record<string, string>> = {
   vm: 'Virtual machine',

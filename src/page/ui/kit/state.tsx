@@ -2,7 +2,7 @@
 
 import type { ReactNode } from 'react';
 import { capitalized } from '../../../core/text.js';
-import type { Bearing } from '../../../status/activity.js';
+import type { Bearing } from '../../../status/states.js';
 import type { DetailLine, Tone } from '../../text/node-details.js';
 import { useTools } from '../context.js';
 import {

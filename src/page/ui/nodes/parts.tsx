@@ -1,7 +1,7 @@
 /** What the list, the table and the page of a node all show. */
 
-import { conditions } from '../../../status/condition.js';
 import type { NodeStatus } from '../../../status/report.js';
+import { conditions } from '../../../status/states.js';
 import { ifNodeFails, outlookOf } from '../../../status/verdicts/failure.js';
 import { toneOfFailure } from '../../text/node-details.js';
 import { rebootAdvice } from '../../text/power-off.js';

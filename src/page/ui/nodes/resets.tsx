@@ -1,8 +1,8 @@
 /** What `holdfast why` knows about the resets of a node. */
 
 import type { ResetsReport } from '../../../resets/report.js';
-import { conditions } from '../../../status/condition.js';
 import type { NodeStatus } from '../../../status/report.js';
+import { conditions } from '../../../status/states.js';
 import { useCluster, useTools } from '../context.js';
 import { get } from '../host.js';
 import { Answered, Trouble, useAnswer } from '../kit/answer.js';

@@ -1,7 +1,7 @@
 /** The nodes beside the resources. Of many, only those that need attention. */
 
 import { counted } from '../../../core/text.js';
-import { conditions } from '../../../status/condition.js';
+import { conditions } from '../../../status/states.js';
 import { useCluster, useTools } from '../context.js';
 import { NodeLink } from '../kit/links.js';
 import { Section } from '../kit/section.js';

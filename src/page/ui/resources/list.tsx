@@ -1,8 +1,8 @@
 /** The list of resources, with its filter, its pages and the actions for the checked ones. */
 
 import { useCallback, useMemo, useRef, useState } from 'react';
-import { activities } from '../../../status/activity.js';
 import type { ServiceStatus } from '../../../status/report.js';
+import { activities } from '../../../status/states.js';
 import { everything, found, type Search } from '../../text/resources.js';
 import { useCluster, useTools } from '../context.js';
 import { useKeys } from '../kit/keys.js';

@@ -2,8 +2,9 @@
 
 import equal from 'fast-deep-equal';
 import { memo } from 'react';
-import { activities, activityText, placeOf } from '../../../status/activity.js';
+import { activityText, placeOf } from '../../../status/activity.js';
 import type { ServiceStatus } from '../../../status/report.js';
+import { activities } from '../../../status/states.js';
 import { useTools } from '../context.js';
 import { ResourceLink } from '../kit/links.js';
 import { ActionButton, ActionMenu } from '../kit/menu.js';

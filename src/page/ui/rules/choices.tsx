@@ -4,7 +4,7 @@ import { useState } from 'react';
 import type { NodePriority } from '../../../core/state/cluster-state.js';
 import { limits } from '../../../core/state/cluster-state.js';
 import { counted } from '../../../core/text.js';
-import { conditions } from '../../../status/condition.js';
+import { conditions } from '../../../status/states.js';
 import { mergedList } from '../../drafts.js';
 import { demand } from '../changes/editor.js';
 import { useCluster } from '../context.js';
