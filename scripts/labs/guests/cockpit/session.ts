@@ -54,7 +54,7 @@ export async function holdfastIn(page: Page): Promise<Frame> {
     () => page.frames().find((each) => each.url().includes('/holdfast/index.html')),
     stepMs,
   );
-  await frame.getByRole('heading', { level: 2 }).waitFor();
+  await frame.getByRole('main').getByRole('status').first().waitFor();
   return frame;
 }
 
