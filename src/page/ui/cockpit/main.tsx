@@ -5,5 +5,7 @@ import { mount } from '../mount.js';
 
 import { App } from '../app.js';
 import { connection } from './cockpit.js';
+import { fitIntoShell } from './shell.js';
 
+fitIntoShell();
 mount(<App connection={connection} />);
