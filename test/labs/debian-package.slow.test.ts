@@ -1,7 +1,10 @@
 /** The files of the Debian package. */
 
 import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import t from 'tap';
+import { root } from '../../scripts/labs/command.js';
 import { buildPackage } from '../../scripts/labs/debian-package.js';
 
 /** Where pve-ha-manager 5.2.0 has its files. A final slash stands for everything below. */
@@ -22,15 +25,31 @@ const ofProxmox = [
 const timeout = 600_000;
 t.setTimeout(timeout);
 
-t.test(
-  'the package can be installed beside pve-ha-manager',
-  { timeout, skip: process.getuid?.() !== 0 && 'needs root' },
-  async (t) => {
-    const file = await buildPackage();
-    const listing = execFileSync('dpkg-deb', ['--contents', file], { encoding: 'utf8' });
-    const paths = [...listing.matchAll(/ \.(\/\S+)/g)].map(([, path = '']) => path);
+t.test('the package', { timeout, skip: process.getuid?.() !== 0 && 'needs root' }, async (t) => {
+  const file = await buildPackage();
+  const listing = execFileSync('dpkg-deb', ['--contents', file], { encoding: 'utf8' });
+  const paths = [...listing.matchAll(/ \.(\/\S+)/g)].map(([, path = '']) => path);
+  const textOf = (path: string): string =>
+    execFileSync('sh', ['-c', 'dpkg-deb --fsys-tarfile "$0" | tar -xO ".$1"', file, path], { encoding: 'utf8' });
+
+  await t.test('has the page for Cockpit, with its fonts', async (t) => {
+    const place = '/usr/share/cockpit/holdfast/';
+    const fonts = ['Display', 'Mono', 'Text'].map((name) => `RedHat${name}VF.woff2`);
+    t.same(
+      paths.filter((path) => path.startsWith(place)).sort(),
+      ['', ...fonts, 'app.css', 'app.js', 'index.html', 'manifest.json'].map((name) => place + name),
+    );
+  });
+
+  await t.test("has the licences of the page's libraries, fonts and icons", async (t) => {
+    const copyright = textOf('/usr/share/doc/holdfast/copyright');
+    for (const name of ['react', 'react-dom', '@patternfly/react-core', '@patternfly/react-table'])
+      t.ok(copyright.includes(`==== ${name} `), name);
+    t.ok(copyright.includes(readFileSync(join(root, 'src/page/notices.txt'), 'utf8').trim()));
+  });
+
+  await t.test('can be installed beside pve-ha-manager', async (t) => {
     t.ok(paths.includes('/usr/bin/holdfast'));
-    t.ok(paths.includes('/usr/share/cockpit/holdfast/manifest.json'));
     t.ok(paths.includes('/usr/lib/systemd/system/corosync.service.d/holdfast.conf'));
     t.same(
       paths.filter((path) => ofProxmox.includes(path)),
@@ -41,5 +60,5 @@ t.test(
     });
     t.equal(relations.trim(), '');
     t.match(execFileSync('dpkg-deb', ['--field', file, 'Pre-Depends'], { encoding: 'utf8' }), /^nodejs /);
-  },
-);
+  });
+});

@@ -84,6 +84,10 @@ t.test('it has what it needs, and neither tests nor labs', async (t) => {
 });
 
 t.test('it carries the licence of each library that it bundles', async (t) => {
+  const inPage = [
+    ...['core', 'icons', 'styles', 'table'].map((name) => `@patternfly/react-${name}`),
+    ...['fast-deep-equal', 'react', 'react-dom', 'zod'],
+  ];
   const bundled = {
     'dist/licences/programs.txt': [
       'commander',
@@ -97,8 +101,8 @@ t.test('it carries the licence of each library that it bundles', async (t) => {
       'sonic-boom',
       'zod',
     ],
-    'dist/licences/page.txt': ['fast-deep-equal', 'preact', 'zod'],
-    'dist/holdfast-simulator.html': ['fast-deep-equal', 'preact', 'zod'],
+    'dist/licences/page.txt': inPage,
+    'dist/holdfast-simulator.html': inPage,
   };
   for (const [file, names] of Object.entries(bundled)) {
     const notices = readFileSync(join(place, file), 'utf8').split(/^==== /m);
@@ -111,17 +115,33 @@ t.test('it carries the licence of each library that it bundles', async (t) => {
   }
 });
 
+t.test('it carries the fonts of the page, with their licence and that of the icons', async (t) => {
+  const [page = '', notices = ''] = ['holdfast-simulator.html', 'licences/page.txt'].map((name) =>
+    readFileSync(join(place, 'dist', name), 'utf8'),
+  );
+  t.equal(page.match(/data:font\/woff2;base64,/g)?.length, 3);
+  const wanted = readFileSync(join(root, 'src/page/notices.txt'), 'utf8').trim();
+  t.ok(notices.includes(wanted));
+  t.ok(page.includes(wanted.replaceAll('--', '- -')));
+});
+
 t.test('each library in the programs is a dependency, so that an audit of what ships sees it', async (t) => {
   const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')) as {
     packages: Record<string, { dev?: boolean } | undefined>;
   };
-  const notices = ['programs', 'page'].map((name) => readFileSync(join(place, `dist/licences/${name}.txt`), 'utf8'));
-  const names = [...notices.join('').matchAll(/^==== (\S+)/gm)].map(([, name]) => name);
-  t.ok(names.includes('pino'));
-  t.same(
-    names.filter((name) => packages[`node_modules/${name}`]?.dev ?? !(`node_modules/${name}` in packages)),
-    [],
-  );
+  const namesIn = (file: string): string[] =>
+    [...readFileSync(join(place, `dist/licences/${file}.txt`), 'utf8').matchAll(/^==== (\S+) /gm)].map(
+      ([, name = '']) => name,
+    );
+  const isUnseen = (name: string): boolean =>
+    packages[`node_modules/${name}`]?.dev ?? !(`node_modules/${name}` in packages);
+  t.ok(namesIn('programs').includes('pino'));
+  t.same(namesIn('programs').filter(isUnseen), []);
+  // A dependency has to come in the package, and these have over 100 MB. Only an audit without --omit=dev sees them.
+  t.same(namesIn('page').filter(isUnseen).sort(), [
+    ...['core', 'icons', 'styles', 'table', 'tokens'].map((name) => `@patternfly/react-${name}`),
+    ...['focus-trap', 'lodash', 'react', 'react-dom', 'scheduler', 'tabbable', 'tslib'],
+  ]);
 });
 
 t.test('the commands and the simulator run', async (t) => {
