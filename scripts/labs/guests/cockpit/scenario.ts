@@ -78,8 +78,7 @@ export async function cockpit(lab: GuestLab, step: Step): Promise<void> {
     const page = await windowOn(browser, 1);
     const refused: string[] = [];
     page.on('console', (message) => {
-      const isOurs = message.location().url.includes('/holdfast/');
-      if (isOurs && /Content.Security.Policy/.test(message.text())) refused.push(message.text());
+      if (/Content.Security.Policy/.test(message.text())) refused.push(message.text());
     });
     await step('alice logs in on node1, and turns on administrative access', async () => {
       const frame = await logIn(page, 'alice', password);
