@@ -52,23 +52,36 @@ const onlyFonts = {
     ),
 };
 
+/** PatternFly's components import the style of variants that the page never shows, and a browser would parse it. */
+const withoutUnusedStyles = {
+  name: 'without-unused-styles',
+  setup: ({ onLoad }) =>
+    onLoad(
+      { filter: /\/(table-(grid|tree-view|scrollable)|drawer|masthead|inline-edit|popover|label-group)\.css$/ },
+      () => ({
+        contents: '',
+        loader: 'css',
+      }),
+    ),
+};
+
 /** @param fonts esbuild's loader for them */
-function bundlePage(entry, fonts, define = {}) {
+function bundlePage(entry, fonts) {
   return bundle(entry, {
     jsx: 'automatic',
     outfile: file('dist/cockpit/app.js'),
     assetNames: '[name]',
     loader: { '.woff2': fonts },
-    plugins: [onlyFonts],
-    define: { 'process.env.NODE_ENV': '"production"', ...define },
+    plugins: [onlyFonts, withoutUnusedStyles],
+    define: { 'process.env.NODE_ENV': '"production"' },
   });
 }
 
-const single = await bundlePage('src/page/ui/main.tsx', 'dataurl', { workerSource: JSON.stringify(worker.text) });
+const single = await bundlePage('src/page/ui/main.tsx', 'dataurl');
 const [script, style] = ['.js', '.css'].map((ending) => single.find(({ path }) => path.endsWith(ending)).text);
 
 // A script in a page ends at the first `</script`.
-const code = script.replaceAll('</script', '<\\/script');
+const [code, workerCode] = [script, worker.text].map((text) => text.replaceAll('</script', '<\\/script'));
 // Only this script and this style are allowed, so nothing that gets into the page can run there.
 const hash = (text) => `'sha256-${createHash('sha256').update(text).digest('base64')}'`;
 const policy = [
@@ -97,6 +110,7 @@ const page = `<!doctype html>
 <link rel="icon" href="data:,">
 <style>${style}</style>
 <div id="app"></div>
+<script type="text/plain" id="simulator">${workerCode}</script>
 <script>${code}</script>
 </html>
 <!--

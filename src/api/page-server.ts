@@ -34,6 +34,8 @@ export interface PageRequest {
   readonly body: unknown;
 }
 
+const simulatorScript = /<script type="text\/plain" id="simulator">.*?<\/script>/s;
+
 /** Reads the page that `npm run page` has built. @throws HF_NOT_FOUND */
 export async function readPage(): Promise<string> {
   const file = new URL('../../holdfast-simulator.html', import.meta.url);
@@ -56,6 +58,7 @@ const limits = {
 
 export class PageServer {
   readonly #options: PageServerOptions;
+  readonly #html: Buffer;
   readonly #http: Server;
   readonly #policy: string;
   /** The hashes of the browsers' keys. Comparing hashes leaks nothing about a key through timing. */
@@ -88,6 +91,9 @@ export class PageServer {
 
   private constructor(options: PageServerOptions) {
     this.#options = options;
+    // The simulator is half of the page, and a browser would spend time on it.
+    const html = options.kind === 'simulator' ? options.html : options.html.replace(simulatorScript, '');
+    this.#html = Buffer.from(html.replace('<html', `<html data-server="${options.kind}"`));
     const policy = /<meta http-equiv="content-security-policy" content="([^"]+)">/.exec(options.html)?.[1] ?? '';
     this.#policy = `${policy}; frame-ancestors 'none'`;
     const { headerBytes: maxHeaderSize, headersMs: headersTimeout, requestMs: requestTimeout } = limits;
@@ -135,9 +141,8 @@ export class PageServer {
     const { method, url = '' } = request;
     const { pathname, searchParams: query } = new URL(url, this.#own);
     if (pathname === '/' && (method === 'GET' || method === 'HEAD')) {
-      const html = this.#options.html.replace('<html', `<html data-server="${this.#options.kind}"`);
       const type = { 'content-type': 'text/html; charset=utf-8', 'content-security-policy': this.#policy };
-      send(response, 200, Buffer.from(html), type);
+      send(response, 200, this.#html, type);
       return;
     }
     if (pathname === '/key' && method === 'POST') {

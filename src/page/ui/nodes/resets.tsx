@@ -1,6 +1,6 @@
 /** What `holdfast why` knows about the resets of a node. */
 
-import type { ResetsReport } from '../../../resets/report.js';
+import type { Reads } from '../../../api/answers.js';
 import type { NodeStatus } from '../../../status/report.js';
 import { conditions } from '../../../status/states.js';
 import { useCluster, useTools } from '../context.js';
@@ -25,7 +25,7 @@ export function Resets({ node: { name, condition } }: { node: NodeStatus }) {
   );
 }
 
-function ResetList({ name, read }: { name: string; read: () => Promise<ResetsReport> }) {
+function ResetList({ name, read }: { name: string; read: () => Promise<Reads['/v1/resets']> }) {
   const { connection } = useTools();
   const { timeText } = connection;
   const answer = useAnswer(name, read, 10 * connection.pollMs);

@@ -189,9 +189,10 @@ function Settings({ configuration }: { configuration: ShownResource }) {
   const ofTopic = (topic: SettingTopic): string[] =>
     settingRows.flatMap(([name, setting]) => {
       const text = setting.topic === topic ? shownSetting(name, configuration, defaults) : '';
+      const unit = name === 'memoryMiB' ? ' MiB' : '';
       return text === ''
         ? []
-        : `${labelOf(setting)}: ${setting.type === 'boolean' ? (text === '1' ? 'yes' : 'no') : text}`;
+        : `${labelOf(setting)}: ${setting.type === 'boolean' ? (text === '1' ? 'yes' : 'no') : text}${unit}`;
     });
   const given = Object.entries(parameters).map(([name, value]) =>
     value === null || isSecret(name, value) ? `${name} is set` : `${name}=${value}`,

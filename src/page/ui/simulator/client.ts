@@ -19,8 +19,8 @@ import type { Server } from '../server.js';
 import { RunKeeper } from './keeping.js';
 import { takeLinkedRun } from './links.js';
 
-/** The build inserts the thread's source here. */
-declare const workerSource: string;
+/** The build puts the thread's source into the document, from which the server of a live cluster can drop it. */
+const workerSource = document.getElementById('simulator')?.textContent ?? '';
 
 export interface SimulatorNotice {
   readonly text: string;
