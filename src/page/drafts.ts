@@ -40,13 +40,17 @@ export function draftOf<Fields extends object>(
   return { values: { ...present, ...changes }, changes, conflicts };
 }
 
-/** The new values were made from what the form showed, so they already contain the others' changes. */
+/** A new list was made from the merged one, so it contains the others' changes. Any other field keeps its conflict. */
 export function withEdits<Fields extends object>(
   edits: Edits<Fields>,
   present: Fields,
   values: Partial<Fields>,
+  mergers: Mergers<Fields>,
 ): Edits<Fields> {
-  const added = Object.entries(values).map(([name, value]) => [name, { base: Reflect.get(present, name), value }]);
+  const added = (Object.keys(values) as (keyof Fields)[]).map((name) => {
+    const earlier = mergers[name] === undefined ? edits[name] : undefined;
+    return [name, { base: earlier === undefined ? present[name] : earlier.base, value: values[name] }];
+  });
   return { ...edits, ...Object.fromEntries(added) };
 }
 

@@ -57,15 +57,11 @@ t.test('the page shows a failover, and changes the cluster if it may', needsRoot
 
   await lab.cut(victim);
   await headline(page, new RegExp(`node${victim} is unreachable`));
-  const elsewhere = await until(
-    'the failover',
-    () =>
-      lab.runsOn(
-        sid,
-        lab.machines.filter((node) => node !== victim),
-      ),
-    patienceMs,
-  );
+  const newHost = async () => {
+    const node = await lab.runsOn(sid, [witness]);
+    return node === victim ? null : node;
+  };
+  const elsewhere = await until('the failover', newHost, patienceMs);
   await runsOn(elsewhere);
   await repair(lab, victim);
   await calm();

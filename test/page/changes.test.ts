@@ -100,6 +100,12 @@ t.test('resources are found by all words, and sorted', async (t) => {
       .join();
   t.equal(sids({}), 'c,b10,a,b9', 'those in trouble come first');
   t.equal(sids({ text: 'NODE1 shop', by: 'name' }), 'b10,c');
+  const far = someService('ocf:d', 'node10', { comment: 'was on node1' });
+  t.equal(
+    found([...all, far], { ...everything, text: 'node1' }, new Set()).length,
+    3,
+    "a node's name matches only that node",
+  );
   t.equal(sids({ activity: 'failed' }), 'c');
   t.equal(sids({ by: 'state' }), 'c,a,b9,b10');
   t.equal(sids({ by: 'node' }), 'b9,b10,c,a');

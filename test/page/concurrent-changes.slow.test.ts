@@ -106,6 +106,19 @@ t.test('a form follows the cluster, and changes only what the user has changed',
     t.match(await read('options'), { overcommit: true, maxWorkers: 7 });
   });
 
+  await t.test('a conflict that arises behind the preview leads back to the form', async (t) => {
+    await button(page, 'Edit: Placement').click();
+    await page.getByLabel('max-booting').fill('3');
+    await confirmChange(page, 'Preview');
+    await page.getByText('max-booting changes from 0 to 3').waitFor();
+    await run('options max-booting=9');
+    await confirmChange(page, 'Change options');
+    await page.getByText('The change was not made').waitFor();
+    await page.getByText('Someone else has just set max-booting to "9"').waitFor();
+    await confirmChange(page, 'Cancel');
+    t.match(await read('options'), { maxBooting: 9 });
+  });
+
   await t.test('an addition does not replace what someone else has added under that name', async (t) => {
     await visit(page, '/rules');
     await button(page, 'Add group').click();

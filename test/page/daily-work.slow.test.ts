@@ -187,3 +187,16 @@ t.test('the alert for a resource in error has a button that retries it', async (
   await until(() => control.mutations.length > 0);
   t.same(control.mutations, [{ path: '/v1/resources/{sid}/retry', name: 'ocf:mail', body: {} }]);
 });
+
+t.test('a second change does not discard one whose preview is still on its way', async (t) => {
+  const stopped = ['ocf:a', 'ocf:b'].map((sid) => someService(sid, null, { state: 'stopped', requested: 'stopped' }));
+  const { page, control } = await openLivePage(t, clusterOf(nodes, stopped));
+  const previews: (() => void)[] = [];
+  control.preview = () => new Promise((resolve) => previews.push(() => resolve(quiet)));
+  for (const { sid } of stopped) await button(page, `Start ${sid}`).click();
+  await until(() => {
+    previews.shift()?.();
+    return control.mutations.length === 2;
+  });
+  t.same(control.mutations.map(({ name }) => name).sort(), ['ocf:a', 'ocf:b']);
+});

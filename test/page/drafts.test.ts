@@ -12,7 +12,7 @@ interface Fields {
 const opened: Fields = { comment: 'old', priority: 0, requires: ['a', 'b'] };
 const mergers = { requires: mergedList<string>((name) => name) };
 const draft = (mine: Partial<Fields>, theirs: Partial<Fields>) =>
-  draftOf({ ...opened, ...theirs }, withEdits({}, opened, mine), mergers);
+  draftOf({ ...opened, ...theirs }, withEdits({}, opened, mine, mergers), mergers);
 
 t.test('a field that was not edited follows the cluster, and is not sent', async (t) => {
   const values = { ...opened, comment: 'mine', priority: 5 };
@@ -23,6 +23,12 @@ t.test('a field that was not edited follows the cluster, and is not sent', async
 t.test('two values for one field are a conflict', async (t) => {
   t.strictSame(draft({ comment: 'mine' }, { comment: 'theirs' }).conflicts, ['comment']);
   t.strictSame(draft({ comment: 'same' }, { comment: 'same' }).conflicts, []);
+});
+
+t.test('a conflict stays while the user types on', async (t) => {
+  const present = { ...opened, comment: 'theirs' };
+  const edits = withEdits(withEdits({}, opened, { comment: 'm' }, mergers), present, { comment: 'mi' }, mergers);
+  t.strictSame(draftOf(present, edits, mergers).conflicts, ['comment']);
 });
 
 t.test('a list keeps the additions and removals of both', async (t) => {

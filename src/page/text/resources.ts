@@ -35,12 +35,14 @@ export function found(
   troubled: ReadonlySet<string>,
 ): ServiceStatus[] {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);
+  // `node1` must not find the resources of node10.
+  const places = new Set(services.map((each) => placeOf(each)?.toLowerCase()));
   const isFound = (service: ServiceStatus): boolean => {
     if (activity !== '' && service.activity !== activity) return false;
     if (words.length === 0) return true;
     const { sid, title, comment, group } = service;
     const all = [sid, title, comment, placeOf(service), group, activityText(service)].join(' ').toLowerCase();
-    return words.every((word) => all.includes(word));
+    return words.every((word) => (places.has(word) ? word === placeOf(service)?.toLowerCase() : all.includes(word)));
   };
   // One that is merely starting or moving keeps its row, so that the next click finds it.
   const attentionOf = (each: ServiceStatus): number =>

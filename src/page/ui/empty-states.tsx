@@ -1,6 +1,6 @@
 /** The screens that have no cluster to show. Each names the next step. */
 
-import type { ComponentType, ReactNode } from 'react';
+import { Component, type ComponentType, type ReactNode } from 'react';
 import { capitalized } from '../../core/text.js';
 import type { StatusReport } from '../../status/report.js';
 import { useTools } from './context.js';
@@ -62,6 +62,33 @@ export function InvalidLink({ why }: { why: string }) {
       <Empty title="This link cannot be used" icon={PlugIcon} text={capitalized(why)} />
     </Page>
   );
+}
+
+/** Without it, React blanks the page. An open tab may meet an upgraded agent that has new states. */
+export class Fallback extends Component<{ children: ReactNode }, { error: Error | null }> {
+  override state: { error: Error | null } = { error: null };
+
+  static getDerivedStateFromError(error: Error): { error: Error } {
+    return { error };
+  }
+
+  override render(): ReactNode {
+    const { error } = this.state;
+    if (error === null) return this.props.children;
+    return (
+      <Page sidebar={null} isContentFilled>
+        <Empty
+          title="The page has failed"
+          icon={PlugIcon}
+          text={`The cluster is not affected. The error was: ${error.message}`}
+        >
+          <div className="row">
+            <ActionButton action={{ text: 'Reload the page', act: () => location.reload() }} variant="primary" />
+          </div>
+        </Empty>
+      </Page>
+    );
+  }
 }
 
 const storedAs = 'holdfast-nodes';

@@ -1,8 +1,10 @@
 /** A form in a dialog. The fields that the user has not edited follow the cluster, and only the edits are sent. */
 
+import equal from 'fast-deep-equal';
 import { type FormEvent, type ReactNode, useEffect, useId, useRef, useState } from 'react';
 import type { Mutation } from '../../../control/changes/table.js';
 import { HoldfastError } from '../../../core/errors.js';
+import { list } from '../../../core/text.js';
 import { type Draft, draftOf, type Edits, type Mergers, withEdits } from '../../drafts.js';
 import { commandsOf } from '../../text/commands.js';
 import { useTools } from '../context.js';
@@ -59,12 +61,16 @@ export function Editor<Source, Fields extends object>(props: EditorProps<Source,
   const mutationsFrom = (present: Source): readonly Mutation[] => {
     const draft = draftOf(fieldsOf(present), edits, mergers);
     const mutations = mutationsOf(draft, present);
-    demand(Object.keys(draft.changes).length > 0, 'Nothing has been changed.');
+    demand(Object.keys(draft.changes).length > 0, 'The cluster already has these values.');
     return mutations;
   };
   const rebuild = async (): Promise<readonly Mutation[] | null> => {
     const present = await load();
-    return isOpen() ? mutationsFrom(present) : null;
+    if (!isOpen() || source === null || source instanceof Error) return null;
+    const [shown, fields] = [fieldsOf(source), fieldsOf(present)];
+    const unseen = draftOf(fields, edits, mergers).conflicts.filter((name) => !equal(fields[name], shown[name]));
+    demand(unseen.length === 0, `Someone else has just changed ${list(unseen.map(labelOf))}. Check the form again.`);
+    return mutationsFrom(present);
   };
   const submit = async (event: FormEvent): Promise<void> => {
     event.preventDefault();
@@ -80,7 +86,10 @@ export function Editor<Source, Fields extends object>(props: EditorProps<Source,
     return (
       <>
         <Form id={id} isHorizontal noValidate onSubmit={submit}>
-          {children({ values, set: (changed) => setEdits((before) => withEdits(before, fields, changed)) }, present)}
+          {children(
+            { values, set: (changed) => setEdits((before) => withEdits(before, fields, changed, mergers)) },
+            present,
+          )}
         </Form>
         {conflicts.map((name) => (
           <Trouble

@@ -39,7 +39,11 @@ export function PreviewDialog({ question, changes }: { question: Question; chang
     </Button>
   );
   return (
-    <Dialog title={isFinal ? 'This cannot be done' : words.question} close={changes.cancel} button={button}>
+    <Dialog
+      title={isFinal ? 'This cannot be done' : words.question}
+      close={changes.cancel}
+      {...{ button, isConfirmed }}
+    >
       {isOld && <Trouble text="The agent does not answer, so this preview may be out of date." />}
       {isRepeated && (
         <Trouble variant="warning" text="The cluster has changed, so nothing was done. This is the new preview." />

@@ -17,7 +17,7 @@ export interface VariantProps {
 export interface Proposal {
   /** Fields in the dialog with which the user varies the change, such as the target of a move. */
   readonly Variants?: ComponentType<VariantProps>;
-  /** Builds the change of a form again, from what the cluster is now. Resolves with null if the form was closed. */
+  /** Builds the change of a form again, from what the cluster is now. Null if the form was closed. Rejects if it no longer applies. */
   readonly rebuild?: () => Promise<readonly Mutation[] | null>;
   /** Runs when all changes have been made. */
   readonly onDone?: () => void;
@@ -64,8 +64,10 @@ class ChangeFlow {
   readonly #connection: Connection;
   readonly #refresh: () => Promise<void>;
   readonly #update: (change: (before: Shown) => Shown) => void;
-  /** Counts the proposals, so that the preview of one that was cancelled or replaced is dropped. */
-  #turn = 0;
+  /** The one that is on the screen. The preview of any other is dropped when it arrives. */
+  #question: Question | null = null;
+  /** The number of changes without a dialog that are under way. */
+  #underWay = 0;
 
   constructor(
     connection: Connection,
@@ -77,53 +79,79 @@ class ChangeFlow {
     this.#update = update;
   }
 
-  readonly propose: Propose = (wanted, proposal = {}) =>
-    this.#consider({ mutations: [wanted].flat(), proposal, previewed: null });
-
-  readonly cancel = (): void => {
-    this.#turn++;
-    this.#show({ question: null, isBusy: false });
+  readonly propose: Propose = (wanted, proposal = {}) => {
+    const question = { mutations: [wanted].flat(), proposal, previewed: null };
+    return proposal.Variants === undefined ? this.#makeIfHarmless(question) : this.#ask(question);
   };
+
+  readonly cancel = (): void => this.#show(null);
 
   readonly dismiss = (id: number): void =>
     this.#update((before) => ({ ...before, reports: before.reports.filter((each) => each.id !== id) }));
 
   readonly confirm = async (question: Question): Promise<void> => {
-    const { mutations, proposal, previewed } = question;
-    if (previewed === null) return;
-    const turn = this.#turn;
-    this.#update((before) => ({ ...before, question: before.question && { ...question, isConfirmed: true } }));
-    // A list that a form sends whole must not drop what someone else has added since the preview.
-    const now = proposal.rebuild === undefined ? mutations : await proposal.rebuild().catch(() => mutations);
-    if (turn !== this.#turn) return;
-    if (now === null) return this.cancel();
-    const results = equal(now, mutations) ? await make(this.#connection, previewed) : null;
-    if (results === null || results.every(isOutdated))
-      return this.#consider({ mutations: now, proposal, previewed: null, isRepeated: true });
-    await this.#refresh();
-    const all = reportsOn(previewed, results).map((report) => ({ ...report, id: ++reports }));
-    if (turn === this.#turn) this.cancel();
-    this.#update((before) => ({ ...before, reports: [...before.reports, ...all] }));
-    if (!results.some((result) => result instanceof Error)) proposal.onDone?.();
+    if (question.previewed === null) return;
+    const confirmed = { ...question, isConfirmed: true };
+    this.#show(confirmed);
+    await this.#make(question, question.previewed);
+    if (this.#question === confirmed) this.#show(null);
   };
 
-  async #consider(question: Question): Promise<void> {
-    const { mutations, proposal, isRepeated } = question;
-    const turn = ++this.#turn;
-    const isAsked = proposal.Variants !== undefined || isRepeated === true;
-    this.#show(isAsked ? { question, isBusy: false } : { isBusy: true });
-    const previewed = await preview(this.#connection, mutations).catch(
-      (error: Error): Previewed => ({ preview: combined([error]), accepted: [], digests: [] }),
-    );
-    if (turn !== this.#turn) return;
-    const [only] = previewed.accepted;
-    const isDecided = !isAsked && only !== undefined && mutations.length === 1 && isHarmless(only, previewed.preview);
-    if (isDecided) await this.confirm({ ...question, previewed });
-    else this.#show({ question: { ...question, previewed }, isBusy: false });
+  async #ask(question: Question): Promise<void> {
+    this.#show(question);
+    const previewed = await this.#preview(question);
+    if (this.#question === question) this.#show({ ...question, previewed });
   }
 
-  #show(changed: Partial<Shown>): void {
-    this.#update((before) => ({ ...before, ...changed }));
+  async #makeIfHarmless(question: Question): Promise<void> {
+    this.#count(1);
+    const previewed = await this.#preview(question);
+    const [only] = previewed.accepted;
+    if (only !== undefined && question.mutations.length === 1 && isHarmless(only, previewed.preview))
+      await this.#make(question, previewed);
+    else if (this.#question === null) this.#show({ ...question, previewed });
+    else this.#giveUp(`"${actionWords(question.mutations).question}" needs a confirmation too. Request it again.`);
+    this.#count(-1);
+  }
+
+  async #make({ mutations, proposal }: Question, previewed: Previewed): Promise<void> {
+    // A list that a form sends whole must not drop what someone else has added since the preview.
+    const now = proposal.rebuild === undefined ? mutations : await proposal.rebuild().catch((error: Error) => error);
+    if (now === null) return;
+    if (now instanceof Error) return this.#giveUp(now.message);
+    const results = equal(now, mutations) ? await make(this.#connection, previewed) : null;
+    if (results === null || results.every(isOutdated))
+      return this.#ask({ mutations: now, proposal, previewed: null, isRepeated: true });
+    await this.#refresh();
+    this.#report(reportsOn(previewed, results));
+    if (!results.some((result) => result instanceof Error)) proposal.onDone?.();
+  }
+
+  #preview({ mutations }: Question): Promise<Previewed> {
+    return preview(this.#connection, mutations).catch((error: Error) => ({
+      preview: combined([error]),
+      accepted: [],
+      digests: [],
+    }));
+  }
+
+  #show(question: Question | null): void {
+    this.#question = question;
+    this.#update((before) => ({ ...before, question }));
+  }
+
+  #count(change: number): void {
+    this.#underWay += change;
+    this.#update((before) => ({ ...before, isBusy: this.#underWay > 0 }));
+  }
+
+  #giveUp(why: string): void {
+    this.#report([{ variant: 'warning', title: 'The change was not made', lines: [why] }]);
+  }
+
+  #report(added: readonly Omit<Report, 'id'>[]): void {
+    const numbered = added.map((report) => ({ ...report, id: ++reports }));
+    this.#update((before) => ({ ...before, reports: [...before.reports, ...numbered] }));
   }
 }
 

@@ -8,11 +8,13 @@ interface DialogProps {
   readonly close: () => void;
   /** The button that confirms. A dialog without one only shows something. */
   readonly button?: ReactNode;
+  /** It is too late to cancel. */
+  readonly isConfirmed?: boolean;
   readonly isWide?: boolean;
   readonly children: ReactNode;
 }
 
-export function Dialog({ title, close, button, isWide = false, children }: DialogProps) {
+export function Dialog({ title, close, button, isConfirmed = false, isWide = false, children }: DialogProps) {
   const id = useId();
   return (
     <Modal isOpen variant={isWide ? 'large' : 'medium'} position="top" onClose={close} aria-labelledby={id}>
@@ -23,7 +25,7 @@ export function Dialog({ title, close, button, isWide = false, children }: Dialo
       <ModalFooter>
         {button}
         <Button variant={button ? 'link' : 'secondary'} onClick={close}>
-          {button ? 'Cancel' : 'Close'}
+          {button && !isConfirmed ? 'Cancel' : 'Close'}
         </Button>
       </ModalFooter>
     </Modal>

@@ -72,18 +72,18 @@ export function actionsForAll(
 type MoveKind = 'migrate' | 'relocate';
 
 /** Returns the node that the dialog of a move begins with. */
-export type TargetFor = (services: readonly ServiceStatus[]) => string;
+export type TargetFor = (services: readonly ServiceStatus[]) => string | Promise<string>;
 
-export function proposeMove(
+export async function proposeMove(
   propose: Propose,
   kind: MoveKind,
   services: readonly ServiceStatus[],
   targetFor: TargetFor,
   onDone?: () => void,
-): void {
-  const body = { node: targetFor(services) };
+): Promise<void> {
+  const body = { node: await targetFor(services) };
   const mutations = services.map(({ sid }): Mutation => ({ path: `/v1/resources/{sid}/${kind}`, name: sid, body }));
-  void propose(mutations, { Variants: MoveVariants, ...(onDone && { onDone }) });
+  await propose(mutations, { Variants: MoveVariants, ...(onDone && { onDone }) });
 }
 
 function withBody(mutations: readonly Mutation[], body: object): Mutation[] {
@@ -105,6 +105,7 @@ function MoveVariants({ mutations, replace }: VariantProps) {
 function StopVariants({ mutations, replace }: VariantProps) {
   const [text, setText] = useState('');
   const set = (typed: string): void => {
+    if (!/^\d{0,5}$/.test(typed)) return;
     setText(typed);
     replace(withBody(mutations, typed === '' ? {} : { timeoutS: Number(typed) }));
   };
@@ -112,8 +113,6 @@ function StopVariants({ mutations, replace }: VariantProps) {
     <TextField
       label="Time limit"
       help="Seconds until it is forced off, or 0 to force it off at once. Without one, its own timeout applies."
-      type="number"
-      min={0}
       value={text}
       set={set}
     />

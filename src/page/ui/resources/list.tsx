@@ -1,6 +1,6 @@
 /** The list of resources, with its filter, its pages and the actions for the checked ones. */
 
-import { useCallback, useMemo, useRef, useState } from 'react';
+import { useCallback, useEffect, useMemo, useRef, useState } from 'react';
 import type { ServiceStatus } from '../../../status/report.js';
 import { activities } from '../../../status/states.js';
 import { everything, found, type Search } from '../../text/resources.js';
@@ -29,11 +29,17 @@ import { AddResource } from './add.js';
 import { ResourceRow } from './row.js';
 import { useTargets } from './targets.js';
 
+/** The search of the overview, which is still there when the user comes back from a resource. */
+let lastSearch = everything;
+
 /** @param canAdd these are all resources, and not those of one node */
 export function ResourceList({ services, canAdd = false }: { services: readonly ServiceStatus[]; canAdd?: boolean }) {
   const { nodes, problems } = useCluster().status;
   const { propose, open } = useTools();
-  const [search, setSearch] = useState(everything);
+  const [search, setSearch] = useState(canAdd ? lastSearch : everything);
+  useEffect(() => {
+    if (canAdd) lastSearch = search;
+  }, [canAdd, search]);
   const [marked, setMarked] = useState<ReadonlySet<string>>(new Set());
   const troubled = useMemo(() => new Set(problems.flatMap(({ resources }) => resources)), [problems]);
   const matching = useMemo(() => found(services, search, troubled), [services, search, troubled]);

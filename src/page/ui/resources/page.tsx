@@ -113,6 +113,7 @@ function Actions({ service }: { service: ServiceStatus }) {
 function Summary({ service, explanation }: { service: ServiceStatus; explanation: Pending<Explanation> }) {
   const { services } = useCluster().status;
   const { sid, title, comment, group, stack, requires = [] } = service;
+  const { isOld } = useTools();
   const place = placeOf(service);
   const linked = (sids: readonly string[]) =>
     sids.length > 0 && (
@@ -122,14 +123,14 @@ function Summary({ service, explanation }: { service: ServiceStatus; explanation
         ))}
       </span>
     );
-  const sentences = explanation === null || explanation instanceof Error ? [] : explanation.sentences;
+  const sentences = isOld || explanation === null || explanation instanceof Error ? [] : explanation.sentences;
   return (
     <Section title="Overview">
       <Facts
         rows={[
           ['Description', [title, comment].filter(Boolean).join(' · ')],
           ['Type', typeNames[typeOf(sid)] ?? typeOf(sid)],
-          ['Node', place !== null && <NodeLink name={place} />],
+          [isOld ? 'Last known node' : 'Node', place !== null && <NodeLink name={place} />],
           ['Group', group],
           ['Stack', stack?.name],
           ['Requires', linked(requires)],

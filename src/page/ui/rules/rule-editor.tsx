@@ -33,7 +33,10 @@ function mutationOf({ values, changes }: Draft<Fields>, isNew: boolean): Mutatio
   demand(values.resources.length > 0, 'Choose the resources.');
   const { nodes, strict, ...common } = changes;
   if (type === 'node-affinity') checkNodes(values.nodes);
-  const body = { ...(type === 'node-affinity' ? changes : common), type };
+  // Nodes that are avoided have no priorities.
+  const isRanked = affinity === 'negative' && values.nodes.some(({ priority }) => priority !== 0);
+  const unranked = isRanked && { nodes: values.nodes.map(({ name }) => ({ name, priority: 0 })) };
+  const body = { ...(type === 'node-affinity' ? { ...changes, ...unranked } : common), type };
   return isNew
     ? { path: '/v1/rules', name: '', body: { ...body, affinity, id } }
     : { path: '/v1/rules/{rule}', name: id, body: { ...body, unset: [] } };
@@ -60,9 +63,7 @@ export function RuleEditor({ id }: { id: string | null }) {
         const { type, affinity, nodes } = values;
         const choose = (text: string): void => {
           const kind = kinds.find((each) => each.text === text) ?? kinds[0];
-          // Nodes that are avoided have no priorities.
-          const ranked = kind.affinity === 'positive' ? nodes : nodes.map(({ name }) => ({ name, priority: 0 }));
-          set({ type: kind.type, affinity: kind.affinity, nodes: ranked });
+          set({ type: kind.type, affinity: kind.affinity });
         };
         return (
           <>
