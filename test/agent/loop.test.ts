@@ -261,7 +261,9 @@ t.test('a stopping agent releases a watchdog that is not needed, and answers all
   t.equal(await asked, 'HF_OUTCOME_UNKNOWN');
   t.equal(await ask(all, add('ocf:c')), 'HF_NO_QUORUM');
   t.equal(all.agent.failed, null);
-  t.strictSame(warnings(all), []);
+  t.strictSame(warnings(all), [
+    "there is no other node, so nothing can fail over: add one with 'holdfast cluster add'",
+  ]);
   t.equal(all.agent.node.cluster?.watchdog.state, 'idle');
   const before = all.cluster.sends;
   await all.settle(10_000);
