@@ -2,10 +2,10 @@
 
 import { changeTable, parseMutation } from '../control/changes/table.js';
 import type { AgentControl } from '../control/control.js';
-import { quoted } from '../control/parse-body.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Preview } from '../core/explain/preview.js';
 import { nearestName } from '../core/names.js';
+import { quoted } from '../core/text.js';
 import type { Changes } from './agent-access.js';
 import type { ChangeAnswer } from './answers.js';
 import { HttpRefusal } from './http-refusal.js';

@@ -18,11 +18,12 @@ import {
   thingNamedIn,
   word,
 } from '../control/fields.js';
-import { parseBody, quoted } from '../control/parse-body.js';
+import { parseBody } from '../control/parse-body.js';
 import type { CheckRequest } from '../control/resource-check.js';
 import { remedyForReference } from '../control/unusable-names.js';
 import { HoldfastError } from '../core/errors.js';
 import { limits } from '../core/state/cluster-state.js';
+import { quoted } from '../core/text.js';
 import type { Changes } from './agent-access.js';
 import type { Acts } from './answers.js';
 import type { NameInPath } from './paths.js';

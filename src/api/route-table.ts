@@ -14,9 +14,10 @@ import {
 import { applyRequest } from '../control/configuration/configuration-planner.js';
 import { maxConfigurationBytes } from '../control/configuration/document.js';
 import type { AgentControl, History, ShownResource, StoredDefinition } from '../control/control.js';
-import { parseBody, quoted } from '../control/parse-body.js';
+import { parseBody } from '../control/parse-body.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Explanation } from '../core/explain/explanation.js';
+import { quoted } from '../core/text.js';
 import type { ResetsReport } from '../resets/report.js';
 import type { StatusReport } from '../status/report.js';
 import { type Changes, serverLimits } from './agent-access.js';

@@ -4,6 +4,7 @@ import type { z } from 'zod';
 import { HoldfastError } from '../core/errors.js';
 import { nearestName } from '../core/names.js';
 import { isPlainProbe } from '../core/secrets.js';
+import { quoted } from '../core/text.js';
 import { parameterRule, thingNamedIn } from './fields.js';
 import { remedyForNewName, remedyForReference } from './unusable-names.js';
 
@@ -63,9 +64,4 @@ function fieldAt(path: readonly PropertyKey[], body: unknown): string {
 
 function valueAt(path: readonly PropertyKey[], body: unknown): unknown {
   return path.reduce<unknown>((value, key) => Reflect.get(Object(value), key), body);
-}
-
-/** Quotes at most 80 characters of a value. */
-export function quoted(value: unknown): string {
-  return JSON.stringify(String(value).slice(0, 80));
 }

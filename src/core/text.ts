@@ -39,3 +39,8 @@ export function durationText(ms: number): string {
 export function shellQuoted(word: string): string {
   return /^[\w./:@+,=-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
+
+/** Quotes at most 80 characters of a value. */
+export function quoted(value: unknown): string {
+  return JSON.stringify(String(value).slice(0, 80));
+}

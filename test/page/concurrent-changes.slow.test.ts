@@ -53,7 +53,7 @@ t.test('a form follows the cluster, and changes only what the user has changed',
   await t.test('its parameters', async (t) => {
     await button(page, 'Edit: Parameters').click();
     await page.getByLabel('x', { exact: true }).fill('mine');
-    await run('set ocf:d --param y=theirs');
+    await run('set ocf:d --param y=theirs --wait');
     await until(async () => (await page.getByLabel('y', { exact: true }).inputValue()) === 'theirs');
     await save(page, 'Save', 'Saved ocf:d.');
     t.match(await read('resources/ocf:d'), { parameters: { x: 'mine', y: 'theirs' } });

@@ -1,9 +1,9 @@
 /** Checks the names that users give to a new cluster or node. */
 
-import { quoted } from '../../control/parse-body.js';
 import { remedyForCorosyncName } from '../../control/unusable-names.js';
 import { HoldfastError } from '../../core/errors.js';
 import { loggedNodeNamePattern } from '../../core/names.js';
+import { quoted } from '../../core/text.js';
 
 const characters = 'letters, digits, "_", "." and "-"';
 

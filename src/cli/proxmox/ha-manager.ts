@@ -5,11 +5,11 @@
 
 import type { ChangeAnswer } from '../../api/answers.js';
 import type { ShownResource } from '../../control/control.js';
-import { quoted } from '../../control/parse-body.js';
 import { remedyForReference } from '../../control/unusable-names.js';
 import { HoldfastError } from '../../core/errors.js';
 import { sidRule } from '../../core/names.js';
 import type { Group } from '../../core/state/cluster-state.js';
+import { quoted } from '../../core/text.js';
 import type { NodeStatus, ServiceStatus, StatusReport } from '../../status/report.js';
 import { nodeList } from '../kit/format.js';
 import { printable } from '../kit/output.js';

@@ -15,9 +15,9 @@ import {
   resourceSettings,
   secretMarksOf,
 } from '../../core/state/settings.js';
+import { quoted } from '../../core/text.js';
 import type { FenceAdd, GroupAdd, RuleAdd } from '../changes/bodies.js';
 import * as fields from '../fields.js';
-import { quoted } from '../parse-body.js';
 import { remedyForNewName } from '../unusable-names.js';
 import { type DocumentErrors, documentFormat, KeyError, type Section } from './document.js';
 import { forms, isTable, type Resolve, TableReader } from './table-reader.js';

@@ -4,8 +4,8 @@ import type * as z from 'zod';
 import { HoldfastError } from '../../core/errors.js';
 import { nearestName } from '../../core/names.js';
 import { parseBoolean, publicProbe, type Setting, splitList } from '../../core/state/settings.js';
+import { quoted } from '../../core/text.js';
 import { parameterName, parameterRule, parameters as parametersSchema, text } from '../fields.js';
-import { quoted } from '../parse-body.js';
 import { KeyError, type Path } from './document.js';
 import { hasReference, resolved } from './references.js';
 
