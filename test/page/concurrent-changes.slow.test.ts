@@ -147,7 +147,7 @@ t.test('a form follows the cluster, and changes only what the user has changed',
     await page.getByLabel('Name').fill('new');
     await run('add ocf:new --agent Dummy --comment theirs');
     await confirmChange(page, 'Add');
-    await dialog(page).getByText('already').waitFor();
+    await page.getByText('Nothing was changed: it is already as requested.').waitFor();
     t.match(await read('resources/ocf:new'), { comment: 'theirs' });
   });
 });

@@ -17,7 +17,7 @@ export interface Previewed {
 }
 
 /** What has become of one change. */
-export type Result = { readonly warnings: readonly string[] } | Error;
+export type Result = { readonly warnings: readonly string[]; readonly unchanged?: boolean } | Error;
 
 type Digested<Answer> = Answer & { readonly digest?: string };
 

@@ -161,6 +161,7 @@ function reportsOn(
 ): Omit<Report, 'id'>[] {
   const made = accepted.filter((_, at) => !(results[at] instanceof Error));
   const errors = results.filter((result) => result instanceof Error);
+  const isUnchanged = results.every((result) => result instanceof Error || result.unchanged);
   const fresh = results
     .flatMap((result) => (result instanceof Error ? [] : result.warnings))
     .filter((text) => !known.includes(text));
@@ -173,7 +174,7 @@ function reportsOn(
       : [
           {
             variant: fresh.length === 0 ? 'success' : 'warning',
-            title: actionWords(made).done,
+            title: isUnchanged ? 'Nothing was changed: it is already as requested.' : actionWords(made).done,
             lines: [...new Set(fresh)],
           } as const,
         ]),
