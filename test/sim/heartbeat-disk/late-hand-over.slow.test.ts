@@ -6,7 +6,7 @@ import type { ResourceFault } from '../../../src/sim/world/resource-faults.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { within } from '../../fixtures/sim/cluster-shutdown.js';
-import { clusterWith, hostsOf, warningsOf } from '../../fixtures/sim/workloads.js';
+import { clusterWith, hostsOf, request, warningsOf } from '../../fixtures/sim/workloads.js';
 
 const on3 = (...[sid, changes]: Parameters<typeof add>): Command => ({ ...add(sid, changes), nodeId: 3 });
 
@@ -124,4 +124,35 @@ t.test('the monitors of stopped dependants do not delay the stop of their requir
   world.networkOff(3);
   t.ok(await within(world, 25, () => dependants.every((sid) => hostsOf(world, sid) === '-')));
   t.ok(await within(world, 3, () => hostsOf(world, 'ocf:db') !== '3'));
+});
+
+for (const slowSid of ['vm:web', 'ocf:db']) {
+  t.test(`the isolated target of a migration outlasts the slow stop of ${slowSid} on its source`, async (t) => {
+    const nodes = [1, 2, 3, 4, 5].map((nodeId) => ({ nodeId, name: `node${nodeId}` }));
+    const resources = [on3('ocf:db'), on3('vm:web'), { ...add('ocf:own'), nodeId: 4 }];
+    const { world } = await clusterWith(resources, { hasPulseDisk: true, nodes });
+    world.setBehaviour('vm:web', { migrateMs: [60_000, 60_000] });
+    fail(world, slowSid, (operation) => (operation === 'stop' ? { kind: 'slow', byMs: 100_000 } : null));
+    await request(world, { type: 'resource-move', sid: 'vm:web', kind: 'migrate', nodeId: 4 });
+    await world.runFor(5_000);
+    world.networkOff(3);
+    world.networkOff(4);
+    t.ok(await within(world, 40, () => /^[125]$/.test(hostsOf(world, 'ocf:own'))), 'its own resource does not wait');
+    t.ok(await within(world, 160, () => /^[125] [125]$/.test(hostsOf(world, 'vm:web', 'ocf:db'))));
+    await world.runFor(60_000);
+    t.same([world.resets.map(({ node }) => node), world.violations], [[], []]);
+  });
+}
+
+t.test('a late hand-over does not vouch for a VM that may still arrive', async (t) => {
+  const { world } = await clusterWith([{ ...add('vm:web'), nodeId: 2 }], { hasPulseDisk: true });
+  world.setBehaviour('vm:web', { fault: ({ operation }) => (operation === 'migrate' ? { kind: 'hang' } : null) });
+  await request(world, { type: 'resource-move', sid: 'vm:web', kind: 'migrate', nodeId: 3 });
+  await world.runFor(5_000);
+  world.networkOff(3);
+  const withdrawal = () => world.node(1).agent?.node.cluster?.isolation.withdrawn.get(3);
+  t.ok(await within(world, 40, () => withdrawal() !== undefined));
+  t.same(withdrawal()?.unprobed?.sids, ['vm:web']);
+  await world.runFor(3_000);
+  t.equal(world.node(1).agent?.node.log.committed.nodes[3]?.releasedBootId, null);
 });

@@ -28,6 +28,7 @@ import { allStopped, isSomethingRunning } from '../../lrm/report.js';
 import { isUnanswered } from '../../lrm/request.js';
 import { sometimes } from '../../marks.js';
 import { notice } from '../../protocol/effects.js';
+import type { ServiceRecord } from '../../state/cluster-state.js';
 import type { Withdrawal } from '../../state/withdrawal.js';
 import { type ClusterPart, isLrmBroken, type LocalNode, type Turn } from '../local-node.js';
 import { hasCurrentView, isHolder, isInView } from '../members.js';
@@ -146,15 +147,20 @@ export function isComplete({ acting, isolation }: ClusterPart): boolean {
  */
 function hasStoppedAll(node: LocalNode, cluster: ClusterPart): boolean {
   const { lrm, isolation } = cluster;
-  if (!knowsWhatMayRun(node, cluster)) return false;
+  if (!knowsWhatMayRun(node, cluster) || arrivingIn(cluster).length > 0) return false;
   if (lrm.unknown.size > mostUnprobed && isEnforced(cluster.watchdog)) return false;
   const areForeign = [...lrm.unknown].every((sid) => isForeignProbe(node, lrm, sid));
   return areForeign && allStopped(lrm, isolation.areMovesOver, lrm.unknown.size);
 }
 
 function knowsWhatMayRun(node: LocalNode, { lrm, acting, isolation }: ClusterPart): boolean {
-  if (!isolation.areMovesOver && (!acting.hasKnownAll || lrm.incoming.length > 0)) return false;
+  if (!isolation.areMovesOver && !acting.hasKnownAll) return false;
   return !isLrmBroken(node) && lrm.index >= node.log.record.commitIndex;
+}
+
+/** Returns the VMs that a migration may still deliver. */
+function arrivingIn({ lrm, isolation }: ClusterPart): readonly ServiceRecord[] {
+  return isolation.areMovesOver ? [] : lrm.incoming;
 }
 
 function isForeignProbe({ log }: LocalNode, lrm: Lrm, sid: string): boolean {
@@ -169,8 +175,8 @@ function unstoppedIn({ present, operations }: Lrm): string[] {
 }
 
 /**
- * True if the hand-over is late, and waits for a resource that this node has not given up on. Once only a reset can end
- * what is left, the lease is allowed to expire.
+ * True if the hand-over is late, and waits for a resource that this node has not given up on, or for the hand-over of a
+ * migration's source. Once only a reset can end what is left, the lease is allowed to expire.
  */
 export function needsTime(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
   const { isolation, lrm, lease } = cluster;
@@ -178,11 +184,18 @@ export function needsTime(node: LocalNode, cluster: ClusterPart, nowMs: number):
   if (late === null || nowMs - late.sinceMs >= longestLateMs || isLrmBroken(node)) return false;
   // From when the lease would have expired, no failover may wait for an unrelated resource.
   if (nowMs >= late.forcedMs + forcedStopLeadMs(lease.leaseMs) && holdsBackFailover(node, cluster)) return false;
+  if (awaitsSource(cluster, nowMs)) return true;
   return unstoppedIn(lrm).some((sid) => {
     const local = lrm.resources.get(sid);
     if (local === undefined || local.awaitsLog || cannotStop(local) || isUnanswered(local.request)) return false;
     return lrm.unknown.size > mostUnprobed || !isForeignProbe(node, lrm, sid);
   });
+}
+
+/** True if a VM may still arrive from a node that is outside the view too, and that is handing over or has done so. */
+function awaitsSource(cluster: ClusterPart, nowMs: number): boolean {
+  const hasWithdrawn = (nodeId: number | null): boolean => cluster.isolation.withdrawn.has(nodeId ?? 0);
+  return arrivingIn(cluster).some(({ nodeId }) => isHandingOver(cluster, nodeId, nowMs) || hasWithdrawn(nodeId));
 }
 
 /** True if this node has stopped a resource that should run, and cannot release it before all others. */
@@ -200,8 +213,10 @@ function holdsBackFailover(node: LocalNode, cluster: ClusterPart): boolean {
 function leftByLateHandOver(node: LocalNode, cluster: ClusterPart): string[] | null {
   const { isolation, lrm } = cluster;
   if (isolation.late === null) return null;
-  const left = unstoppedIn(lrm);
-  const areListable = left.every((sid) => lrm.mine.has(sid) || isForeignProbe(node, lrm, sid));
+  // A probe that has found such a VM stopped may be outdated at any moment.
+  const arriving = new Set(arrivingIn(cluster).map(({ sid }) => sid));
+  const left = [...new Set([...unstoppedIn(lrm), ...arriving])];
+  const areListable = left.every((sid) => lrm.mine.has(sid) || arriving.has(sid) || isForeignProbe(node, lrm, sid));
   return knowsWhatMayRun(node, cluster) && areListable && left.length <= mostUnprobed ? left : null;
 }
 
