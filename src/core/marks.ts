@@ -54,6 +54,10 @@ export const marks = {
   'stop-awaits-dependant': 'an operation waits for a resource that requires it',
   'replica-alone': 'a DRBD primary records that it writes without its peer',
   'replica-accepted': 'an operator accepts a stale DRBD replica',
+
+  // A rolling reboot.
+  'reboot-granted': 'the manager lets a node reboot',
+  'reboot-halted': 'the manager pauses a rolling reboot',
 } as const;
 
 export type Mark = keyof typeof marks;

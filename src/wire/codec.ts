@@ -12,6 +12,7 @@ import * as z from 'zod';
 import { type ErrorCode, errorCodes } from '../core/errors.js';
 import { bugLimits } from '../core/protocol/bugs.js';
 import { findingLevels, type Message, nodeRecordKinds, proxmoxStages } from '../core/protocol/messages.js';
+import { answerKinds } from '../core/protocol/rolling-reboot.js';
 import { limits } from '../core/state/cluster-state.js';
 import { drbdConnections, drbdDisks } from '../core/state/drbd.js';
 import { compiled } from './compiled.js';
@@ -225,6 +226,7 @@ const hostQuestion = z.discriminatedUnion('kind', [
   }),
   z.object({ kind: z.literal('heartbeat-disk'), path: longText, clusterName: shortText }),
   z.object({ kind: z.literal('migration-links'), node: shortText }),
+  z.object({ kind: z.literal('reboot') }),
   z.object({ kind: z.literal('precheck'), resources: z.array(precheckedResource).max(hostLimits.sightings) }),
 ]);
 const sighting = z.object({
@@ -292,6 +294,20 @@ const migrationRefusal = migrationBlocker.extend({
   targets: z.exactOptional(z.array(z.string().max(limits.text)).max(limits.members)),
 });
 
+const rebootProblem = z.object({ text: longText, remedy: z.exactOptional(longText) });
+const rebootReport = z.object({
+  need: z.exactOptional(longText),
+  okToStop: z.exactOptional(
+    z.discriminatedUnion('answer', [
+      z.object({ answer: z.enum(['yes', 'unknown']) }),
+      z.object({ answer: z.literal('no'), problem: rebootProblem }),
+    ]),
+  ),
+  answer: z.exactOptional(
+    z.object({ step: count, wait: z.object({ kind: z.enum(answerKinds), problem: rebootProblem }).nullable() }),
+  ),
+});
+
 const nodeReport = z.object({
   sinceIndex: count,
   node: z.object({
@@ -352,6 +368,7 @@ const nodeReport = z.object({
   forwarding: z.exactOptional(forwarding),
   conf: z.exactOptional(z.object({ version: z.number(), digest: shortText })),
   migrationLinks: z.exactOptional(migrationLinks),
+  reboot: z.exactOptional(rebootReport),
   migration: z.exactOptional(z.object({ network: shortText, address: z.union([z.ipv4(), z.ipv6()]).nullable() })),
 });
 

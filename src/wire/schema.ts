@@ -12,6 +12,7 @@ import { type Command, fencingProofs, limits, rescues } from '../core/state/clus
 import { storageKinds } from '../core/state/disk-locations.js';
 import type { Electorate, Votes } from '../core/state/electorate.js';
 import { maxHosts } from '../core/state/lineage.js';
+import { activePhases, partKinds, rebootPhases } from '../core/state/rolling-reboot.js';
 import { serviceStates } from '../core/state/service-states.js';
 import type { Setting, ValuesOf } from '../core/state/settings.js';
 import { clusterOptions, omittedValueOf, requestedStates, resourceSettings } from '../core/state/settings.js';
@@ -224,6 +225,38 @@ const shutdownSettings = {
   nodeWaitS: shutdownWait,
 };
 
+const nodeIds = z.array(count).max(maxNodes);
+const sids = z.array(sid).max(limits.services);
+const rebootRequest = { nodeIds, acceptedRestarts: z.union([z.literal('all'), sids]), stopsUnmanaged: z.boolean() };
+const baseline = z.strictObject({
+  canRun: z.boolean(),
+  protection: shortText,
+  parts: z.array(z.strictObject({ kind: z.enum(partKinds), name: longText })).max(limits.workingParts),
+  unfitSids: sids,
+});
+const pauseProblem = z.strictObject({ text: longText, remedy: z.exactOptional(longText) });
+const rollingReboot = z.strictObject({
+  ...rebootRequest,
+  index: count,
+  step: count,
+  phase: z.enum(rebootPhases),
+  position: count,
+  skippedIds: nodeIds,
+  ownsMaintenance: z.boolean(),
+  baseline: baseline.nullable(),
+  boots: z.array(z.strictObject({ nodeId: count, bootId: shortText })).max(maxNodes),
+  shares: z.array(z.strictObject({ nodeId: count, resources: count })).max(maxNodes),
+  downSids: sids,
+  pause: z
+    .discriminatedUnion('by', [
+      z.strictObject({ by: z.literal('operator') }),
+      z.strictObject({ by: z.literal('manager'), problem: pauseProblem }),
+    ])
+    .nullable(),
+  leftIds: nodeIds,
+  cleanupIds: nodeIds,
+});
+
 const batchParts = [
   z.strictObject({
     type: z.literal('resource-add'),
@@ -285,6 +318,19 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('cluster-stopped'), expectIndex: count }),
   z.strictObject({ type: z.literal('cluster-start'), nodeWaitS: shutdownWait }),
   z.strictObject({ type: z.literal('cluster-started'), expectIndex: count }),
+  z.strictObject({ type: z.literal('rolling-reboot-start'), ...rebootRequest }),
+  z.strictObject({ type: z.literal('rolling-reboot-pause') }),
+  z.strictObject({ type: z.literal('rolling-reboot-resume'), skips: z.boolean() }),
+  z.strictObject({ type: z.literal('rolling-reboot-cancel') }),
+  z.strictObject({
+    type: z.literal('rolling-reboot-step'),
+    expectStep: count,
+    completed: z.enum(activePhases),
+    nodeId: count.nullable(),
+    baseline: z.exactOptional(baseline),
+  }),
+  z.strictObject({ type: z.literal('rolling-reboot-halt'), expectStep: count, problem: pauseProblem }),
+  z.strictObject({ type: z.literal('rolling-reboot-cleaned'), expectStep: count, nodeId: count }),
   z.strictObject({ type: z.literal('cluster-version'), version: clusterVersion, clusterId }),
   z.strictObject({ type: z.literal('quorum-forced'), offIds: z.array(count).max(maxNodes) }),
   z.strictObject({ type: z.literal('electorate'), electorate: electorateSchema }),
@@ -497,6 +543,7 @@ export const snapshotSchema: z.ZodType<Snapshot> = z.strictObject({
     channels: z.exactOptional(channels),
     disarm: disarm.nullable(),
     shutdown: z.exactOptional(shutdown),
+    rollingReboot: z.exactOptional(rollingReboot),
     armedIndex: count,
     configurationIndex: count,
     placedIndex: count,

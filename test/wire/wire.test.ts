@@ -228,6 +228,31 @@ const memo = { failedStarts: 2, failedNodeIds: [2, 2], maintenanceNodeId: 1, fai
 /** An example or more of each command, so that none is without a schema. */
 const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command, { type: T }>, 'type'>[] } = {
   'cluster-shutdown': [{ powersOff: true, autoStart: false, deadlineS: 120, nodeWaitS: 600 }],
+  'rolling-reboot-start': [
+    { nodeIds: [2, 1], acceptedRestarts: ['vm:100'], stopsUnmanaged: false },
+    { nodeIds: [1], acceptedRestarts: 'all', stopsUnmanaged: true },
+  ],
+  'rolling-reboot-pause': [{}],
+  'rolling-reboot-resume': [{ skips: true }],
+  'rolling-reboot-cancel': [{}],
+  'rolling-reboot-step': [
+    { expectStep: 7, completed: 'refilling', nodeId: null },
+    {
+      expectStep: 7,
+      completed: 'evacuating',
+      nodeId: 2,
+      baseline: {
+        canRun: true,
+        protection: 'protected',
+        parts: [{ kind: 'storage', name: '/srv' }],
+        unfitSids: ['vm:100'],
+      },
+    },
+  ],
+  'rolling-reboot-halt': [
+    { expectStep: 7, problem: { text: 'node2 is unreachable: bring it back', remedy: 'bring it back' } },
+  ],
+  'rolling-reboot-cleaned': [{ expectStep: 7, nodeId: 2 }],
   'fence-devices-check': [{}],
   'cluster-stopped': [{ expectIndex: 7 }],
   'cluster-start': [{ nodeWaitS: 0 }],

@@ -47,8 +47,8 @@ export interface PreviewedMove {
 const roundsLimit = { least: 2_000, perResource: 4 } as const;
 /** Later than every entry of a real log. */
 const firstIndex = 2 ** 52;
-/** These depend on future measurements, or on hours of uptime. A forecast has neither, since it only skips delays. */
-const unforeseeable: readonly string[] = ['balancing', 'evacuation', 'crash counts'];
+/** These depend on future measurements, on hours of uptime, or on hooks. A forecast only skips delays. */
+const unforeseeable: readonly string[] = ['balancing', 'evacuation', 'crash counts', 'rolling reboot'];
 
 type Answer = Pick<LrmResult, 'outcome'> & { readonly permanent?: true; readonly detail?: string };
 

@@ -41,8 +41,31 @@ export interface Preview {
   readonly unchecked?: readonly string[];
   /** For instance rules that would no longer be in force. */
   readonly warnings: readonly string[];
+  /** Only for the start of a rolling reboot: the same moves, turn by turn. */
+  readonly rollingReboot?: RebootPlan;
   /** A change that is sent with `?preview=DIGEST` is made only if it still has this effect. Older agents give none. */
   readonly digest?: string;
+}
+
+export interface RebootPlan {
+  /** In their order. */
+  readonly turns: readonly PlannedTurn[];
+  /** The moves after the last turn, which give the nodes their resources back. */
+  readonly refill: readonly PreviewedMove[];
+  /** The nodes that are not rebooted, each with a clause that could follow "because". */
+  readonly omitted: readonly { readonly node: string; readonly reason: string }[];
+}
+
+export interface PlannedTurn {
+  readonly node: string;
+  /** Why it needs a reboot, as a clause; null if nothing calls for one. */
+  readonly need: string | null;
+  /** Its evacuation, and what rules bring back afterwards. */
+  readonly moves: readonly PreviewedMove[];
+  /** The names of the programs that it runs before it reboots. */
+  readonly hooks: readonly string[];
+  /** The unmanaged guests that go down with it. */
+  readonly unmanagedGuests: number;
 }
 
 export const noEffect: Preview = {
@@ -124,7 +147,11 @@ export function placementAfterRequests(input: ManagerInput, state: ClusterState,
   return placement;
 }
 
-function changesOf(old: ClusterState, anyway: ClusterState, forecast: Forecast): Pick<Preview, 'before' | 'after'> {
+export function changesOf(
+  old: ClusterState,
+  anyway: ClusterState,
+  forecast: Forecast,
+): Pick<Preview, 'before' | 'after'> {
   const before: Record<string, Place> = {};
   const after: Record<string, Place> = {};
   const now = forecast.state;

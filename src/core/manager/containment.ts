@@ -10,7 +10,7 @@ import { decideNodes } from './nodes.js';
 import { commandsPerRound } from './transitions.js';
 
 /** One for the resources that throw, one for each later step of a round, and one that succeeds. */
-const maxRounds = 7;
+const maxRounds = 9;
 
 /** An exception may leave the bookings of a round half done. So that round is dropped, and repeated without what threw. */
 export function decideContained(state: ClusterState, inputOf: () => ManagerInput, context: BugContext): Command[] {

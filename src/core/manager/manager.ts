@@ -7,9 +7,11 @@
  * (disarm.ts) and degraded nodes (health/evacuation.ts). With nothing else to do, it relieves overcommitted nodes
  * (memory/shedding.ts) and balances the load (balancing.ts). All of these leave starts and moves to the planner
  * (planner/planner.ts). While the whole cluster is shut down, cluster-shutdown.ts decides about resources.
+ * rolling-reboot/phases.ts advances a rolling reboot.
  */
 
 import type { Command } from '../state/cluster-state.js';
+import { activeReboot } from '../state/rolling-reboot.js';
 import { agendaOf, closeAgenda } from './agenda.js';
 import { balancingIntents } from './balancing.js';
 import { decideShutdown } from './cluster-shutdown.js';
@@ -21,6 +23,8 @@ import { decideNodes } from './nodes.js';
 import { forgetFailedTargets } from './planner/back-off.js';
 import { plan } from './planner/planner.js';
 import { decideResources } from './resources-round.js';
+import { decideRollingReboot } from './rolling-reboot/phases.js';
+import { refill } from './rolling-reboot/refill.js';
 import { Round } from './round.js';
 import { finishStart } from './services/cluster-start.js';
 import { noteStableNodes } from './services/crashes.js';
@@ -53,7 +57,11 @@ function decideRound(first: Round): Decisions {
   // The loads mean little while nodes are still booting.
   const isIdle = (): boolean => round.commands.length === 0 && shutdown === undefined;
   if (isIdle()) round.attempt('memory limit', () => plan(sheddingIntents(round), round));
-  if (isIdle()) round.attempt('balancing', () => plan(balancingIntents(round), round));
+  // It would fill the nodes that a rolling reboot is about to empty.
+  const mayBalance = activeReboot(round.state)?.pause !== null;
+  if (isIdle() && mayBalance) round.attempt('balancing', () => plan(balancingIntents(round), round));
+  if (isIdle()) round.attempt('refill', () => refill(round));
+  round.attempt('rolling reboot', () => round.commands.push(...decideRollingReboot(round)));
   round.attempt('crash counts', () => noteStableNodes(round));
   return round;
 }

@@ -12,6 +12,7 @@ import type { ClusterState, Command, NodeRecord, ServiceRecord } from '../state/
 import { provedDead, unmanagedIsGone } from '../state/cluster-state.js';
 import { type Findings, lostRequirement } from '../state/dependencies.js';
 import { nodeName } from '../state/electorate.js';
+import { isHeldForReboot } from '../state/rolling-reboot.js';
 import { awaitedDependant, isStoppable } from '../state/stop-order.js';
 import { isOutgoing, Removals } from '../state/workloads.js';
 import { type ManagerInput, pendingOf, resourcesOf } from './input.js';
@@ -182,7 +183,9 @@ export class Round {
   /** Returns the node to which the resource returns after maintenance: the first one that it had to leave, if any. */
   originOf(resource: ServiceRecord): number | null {
     if (!this.placement.setOf(resource.sid).failback) return null;
-    return resource.maintenanceNodeId ?? (this.isDrained(resource) ? resource.nodeId : null);
+    // A rolling reboot would move everything twice that way, and refills the nodes at its end instead.
+    const returns = this.isDrained(resource) && !isHeldForReboot(this.state, resource.nodeId);
+    return resource.maintenanceNodeId ?? (returns ? resource.nodeId : null);
   }
 
   // ---- resources ----

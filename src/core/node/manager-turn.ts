@@ -106,6 +106,8 @@ function reportsOf(cluster: ClusterPart): string | null {
     const able = `${lrm.canRun}${lrm.active}${lrm.exposed}${lrm.mode}${lrm.released}${lrm.empty}${fenceBoundMs}`;
     const probes = `${lrm.probedThrough} ${lrm.lookedThrough} ${JSON.stringify(lrm.looking)}`;
     reports += ` ${nodeId} ${lrm.revision} ${probes} ${able}`;
+    const answer = cluster.peers.get(nodeId)?.load?.reboot?.answer;
+    if (answer !== undefined) reports += ` ${answer.step} ${answer.wait?.kind}`;
   }
   return reports;
 }

@@ -54,6 +54,8 @@ export interface PlacementNode {
   readonly isUnchecked: (sid: string) => boolean;
   /** Says how often it has crashed, as a clause; null if it is stable. */
   readonly instability: string | null;
+  /** A rolling reboot has yet to empty it. Absent if not. */
+  readonly awaitsReboot?: true;
   /** A resource that it cannot stop. It will reset itself as soon as that is safe. */
   readonly unstoppableSid: string | null;
 }

@@ -6,7 +6,7 @@ import { classOf, type Situation } from './query.js';
 import { nameOfChoice } from './rules.js';
 
 /** The steps that narrow down the available nodes, in their order. */
-const steps = ['allowed', 'permitted', 'mildest', 'preferred', 'due', 'sparing'] as const;
+const steps = ['allowed', 'permitted', 'mildest', 'preferred', 'due', 'sparing', 'settled'] as const;
 type Step = (typeof steps)[number];
 
 /** The nodes that are left after each step. A step that was skipped is absent. */
@@ -66,6 +66,8 @@ function byStep(situation: Situation, step: Step, earlier: readonly Step[], node
       return `${name} has its turn, because migrations to other nodes have failed more recently`;
     case 'sparing':
       return `${name} leaves the most room for the resources that it is kept apart from`;
+    case 'settled':
+      return `${name} has no reboot ahead of it`;
   }
 }
 
@@ -80,6 +82,7 @@ function scopeOf({ set }: Situation, narrowing: readonly Step[], node: Placement
     preferred: `that ${rule} ${classOf(set, node) === 0 ? 'prefers' : 'ranks next'}`,
     due: 'whose turn it is',
     sparing: 'that leave the most room for others',
+    settled: 'that have no reboot ahead of them',
   };
   // Every later step of the rule or the filters implies the first.
   const isImplied = (step: Step): boolean =>

@@ -125,8 +125,9 @@ function best(situation: Situation, nodes: readonly PlacementNode[], shortlists:
   const scores = context.usage.scores(asker.load);
   const scoreOf = ({ nodeId }: PlacementNode): number => scores?.get(nodeId) ?? context.usage.resources(nodeId);
   const sparing = sparingNodes(situation, due);
-  const [node, ...equals] = least(sparing, scoreOf);
+  const settled = situation.query.kind === 'move' ? least(sparing, (node) => Number(node.awaitsReboot ?? 0)) : sparing;
+  const [node, ...equals] = least(settled, scoreOf);
   assert(node !== undefined, 'scoring has dropped every node');
   const scored = { node, equals, isByLoad: scores !== null };
-  return { node, reason: meritOf(situation, { ...shortlists, preferred: nodes, due, sparing }, scored) };
+  return { node, reason: meritOf(situation, { ...shortlists, preferred: nodes, due, sparing, settled }, scored) };
 }

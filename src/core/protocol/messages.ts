@@ -16,6 +16,7 @@ import type { DrbdReport } from '../state/drbd.js';
 import type { Electorate } from '../state/electorate.js';
 import type { Lineage } from '../state/lineage.js';
 import type { NodeLoad, ServiceLoad } from '../state/load.js';
+import type { RebootReport } from './rolling-reboot.js';
 
 /** One command in its place in the log. */
 export interface Entry {
@@ -314,6 +315,8 @@ export interface NodeReport {
   readonly migration?: MigrationAddress;
   /** Absent on a node without libvirt, and before version 6. */
   readonly migrationLinks?: MigrationLinks;
+  /** Absent if there is nothing to say, and before version 6. */
+  readonly reboot?: RebootReport;
 }
 
 /** Whether the target of a live migration has the VM's data. */
@@ -373,6 +376,8 @@ export type HostQuestion =
   | { readonly kind: 'heartbeat-disk'; readonly path: string; readonly clusterName: string }
   /** Only that node is asked. It tests its connections now, and replies with the nodes to which its VMs cannot migrate. */
   | { readonly kind: 'migration-links'; readonly node: string }
+  /** Each node tests its connections for live migration, and says whether it needs a reboot and which hooks it has. */
+  | { readonly kind: 'reboot' }
   | { readonly kind: 'precheck'; readonly resources: readonly PrecheckedResource[] };
 
 /** A resource as a change would leave it. */

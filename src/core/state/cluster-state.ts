@@ -10,6 +10,7 @@ import type { RecordedLocation } from './disk-locations.js';
 import type { DrbdClaim, DrbdRecord } from './drbd.js';
 import type { Electorate } from './electorate.js';
 import type { DeviceSettings, FenceDevice, PowerCycle, PowerStep } from './fence-devices.js';
+import { acceptsRestart, isHeldForReboot, type RebootCommand, type RollingReboot } from './rolling-reboot.js';
 import { mayRun, needsFencing, type ServiceState } from './service-states.js';
 import { type ClusterOptions, defaultOptions, type RequestedState, type ResourceSettings } from './settings.js';
 import type { StoredTpm } from './tpm.js';
@@ -44,6 +45,8 @@ export interface ClusterState {
   disarm: Disarm | null;
   /** Absent unless the whole cluster is shutting down, is shut down, or is starting again. */
   shutdown?: ClusterShutdown;
+  /** The rolling reboot in progress, or else the last one. Absent before the first. */
+  rollingReboot?: RollingReboot;
   /** Log index of the last `arm`. A node arms its watchdog again only when it knows about that entry. */
   armedIndex: number;
   /** Log index of the last change of rules, groups, options or settings. Placement depends on them. */
@@ -175,9 +178,12 @@ export function isToBeKilled({ state, rescue }: ServiceRecord): boolean {
 
 /** True if maintenance may restart the VM on another node once it has failed to migrate live. */
 export function mayRestartForMaintenance(
-  { nodes }: ClusterState,
+  state: ClusterState,
   { sid, nodeId, onMigrateFailure }: ServiceRecord,
 ): boolean {
+  const { nodes, rollingReboot } = state;
+  if (rollingReboot !== undefined && isHeldForReboot(state, nodeId))
+    return onMigrateFailure !== 'wait' && acceptsRestart(rollingReboot, sid);
   if (onMigrateFailure !== 'announced') return onMigrateFailure === 'relocate';
   return nodes[nodeId ?? 0]?.announcedRestarts?.includes(sid) === true;
 }
@@ -417,6 +423,7 @@ export type SingleCommand =
   /** The shutdown or the start is complete. `expectIndex` is that of the command that began it. */
   | { readonly type: 'cluster-stopped'; readonly expectIndex: number }
   | { readonly type: 'cluster-started'; readonly expectIndex: number }
+  | RebootCommand
   /** Finishes an upgrade: features of this version may be used, and older agents are excluded. The first `clusterId` stays. */
   | { readonly type: 'cluster-version'; readonly version: number; readonly clusterId?: string }
   /**
@@ -696,6 +703,8 @@ export const limits = {
   obstacleText: 512,
   /** Mounts and devices, and bridges, that a node reports. */
   supplies: 64,
+  /** In the baseline of a node: those, with two for each bridge, the heartbeat disk and the migration network. */
+  workingParts: 194,
   /** Per resource. More than any sensible `maxRelocate`. */
   failedNodesKept: 128,
   /**

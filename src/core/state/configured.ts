@@ -3,6 +3,7 @@
 import { type ClusterState, type Command, configuredState, partsOf, type ServiceRecord } from './cluster-state.js';
 import { hashOf } from './digest.js';
 import { asConfigured } from './pending-change.js';
+import { activeReboot } from './rolling-reboot.js';
 import { type ClusterOption, clusterOptions, type ResourceSetting, resourceSettings } from './settings.js';
 
 /** What a replaced state has that its successor lacks, or has differently. */
@@ -49,6 +50,7 @@ function itemsOf(state: ClusterState): Map<string, object> {
   const items = policiesOf(state);
   if (state.disarm !== null) items.set('disarm', { mode: state.disarm.mode });
   if (state.shutdown !== undefined) items.set('cluster shutdown', {});
+  if (activeReboot(state) !== undefined) items.set('rolling reboot', {});
   for (const { name, maintenance } of Object.values(state.nodes))
     if (maintenance) items.set(`maintenance of ${name}`, {});
   return items;

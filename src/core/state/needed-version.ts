@@ -87,7 +87,12 @@ export interface Need {
   readonly feature: string;
 }
 
+export const rollingRebootSince = 6;
+
+const rollingRebootNeed: Need = { version: rollingRebootSince, feature: 'a rolling reboot' };
+
 export function needOf(command: Command): Need {
+  if (command.type.startsWith('rolling-reboot-')) return rollingRebootNeed;
   const own = { version: commandsSince[command.type] ?? 1, feature: `the command ${command.type}` };
   return needsOfFields(command).reduce((newest, need) => (need.version >= newest.version ? need : newest), own);
 }

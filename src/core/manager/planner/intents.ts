@@ -40,6 +40,8 @@ export const causes = {
   gathering: { ...move('joining'), scouts: true },
   room: { ...move('optional'), scouts: true, limit: 'one' },
   failback: { ...move('optional'), scouts: true },
+  /** The end of a rolling reboot. */
+  refill: { ...move('optional'), scouts: true },
   balancing: { ...move('optional'), limit: 'one' },
 } as const satisfies Record<string, Cause>;
 

@@ -9,6 +9,7 @@ import type { NodeReport, Obstacle } from '../../protocol/messages.js';
 import type { NodeRecord, ServiceRecord } from '../../state/cluster-state.js';
 import { currentIdsOf, replicaStateOf } from '../../state/drbd.js';
 import { votesOf } from '../../state/electorate.js';
+import { awaitsTurn } from '../../state/rolling-reboot.js';
 import { isDefinition, unacceptedOf, wordsForUnstored } from '../../state/unstored.js';
 import { type HealthFault, healthFaults, isLasting, recentHealthFaults, wordsForLack } from '../health/faults.js';
 import { type ManagerInput, presentLoads } from '../input.js';
@@ -74,6 +75,7 @@ export function placementNodes(
       faults: (isStale ? staleFaults(nodeId) : faults.get(nodeId)) ?? [],
       isUnchecked: (sid) => !hasChecked(report) && mayNeedCheck(sid),
       instability: instabilityOf(record),
+      ...(awaitsTurn(input.state, nodeId) && { awaitsReboot: true }),
       unstoppableSid: mayReset ? null : stuckSid,
     };
   });

@@ -48,6 +48,7 @@ import {
   setResource,
   stopResource,
 } from './resources.js';
+import { applyRebootCommand } from './rolling-reboot.js';
 import {
   applyChange,
   expireEvacuation,
@@ -159,6 +160,14 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
       return beginStart(state, command.nodeWaitS, index);
     case 'cluster-started':
       return finishStart(state, command.expectIndex);
+    case 'rolling-reboot-start':
+    case 'rolling-reboot-pause':
+    case 'rolling-reboot-resume':
+    case 'rolling-reboot-cancel':
+    case 'rolling-reboot-step':
+    case 'rolling-reboot-halt':
+    case 'rolling-reboot-cleaned':
+      return applyRebootCommand(state, command, index);
     case 'cluster-version':
       return raiseVersion(state, command.version, command.clusterId);
     case 'quorum-forced':

@@ -1,6 +1,7 @@
 /** The commands that shut down and start the whole cluster (§9). They leave the requested states as they are. */
 
 import { type ApplyResult, type ClusterState, type Command, done, refuse } from '../cluster-state.js';
+import { haltReboot, shutDownProblem } from './rolling-reboot.js';
 
 /** A second request replaces the settings of the first, and includes the nodes that have come up since. */
 export function beginShutdown(
@@ -16,6 +17,7 @@ export function beginShutdown(
   const earlier = state.shutdown?.boots.filter(({ nodeId }) => isAbsent(state, nodeId)) ?? [];
   const boots = [...earlier, ...online.map(({ nodeId, bootId }) => ({ nodeId, bootId }))];
   state.shutdown = { ...settings, phase: 'stopping', index, boots };
+  haltReboot(state, shutDownProblem);
   return done;
 }
 

@@ -28,6 +28,7 @@ import { mayRun, needsFencing } from '../service-states.js';
 import { noteReturn } from './cluster-shutdown.js';
 import { powerCycleInProgress, removeDevice } from './fence-devices.js';
 import { newNames, renameNodes } from './rename.js';
+import { followMaintenance } from './rolling-reboot.js';
 
 export function noSuchNode(nodeId: number): ApplyResult {
   return refuse('HF_NOT_FOUND', `there is no node with id ${nodeId}: 'holdfast status' lists the nodes`);
@@ -233,6 +234,8 @@ export function setMaintenance(state: ClusterState, command: Command & { type: '
   if (node === undefined) return noSuchNode(nodeId);
   // Resources would move there just before it is powered off.
   if (!enabled && node.power !== undefined) return refuse('HF_BUSY', powerCycleInProgress(node.name));
+  const refusal = followMaintenance(state, nodeId, enabled);
+  if (refusal !== null) return refusal;
   const { announcedRestarts: _, ...rest } = node;
   state.nodes[nodeId] = { ...rest, maintenance: enabled, ...(enabled && announcedRestarts && { announcedRestarts }) };
   // An operator who ends maintenance is assumed to have repaired the node.

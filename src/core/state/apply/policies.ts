@@ -26,6 +26,7 @@ import { asConfigured } from '../pending-change.js';
 import type { ClusterOptions } from '../settings.js';
 import { refuseTooLarge, sizeOfGroup, sizeOfRule } from '../settings-size.js';
 import { seemsToHaveRun } from '../workloads.js';
+import { disarmedProblem, haltReboot } from './rolling-reboot.js';
 
 export function setGroup(state: ClusterState, { group, mode }: Command & { type: 'group-set' }): ApplyResult {
   const exists = state.groups[group.name] !== undefined;
@@ -114,6 +115,7 @@ export function disarm(state: ClusterState, mode: 'freeze' | 'ignore', index: nu
   }
   if (isShutDown(state)) return refuse('HF_CONFLICT', `a cluster that is shut down cannot be disarmed: ${startFirst}`);
   state.disarm = { mode, phase: 'disarming', index };
+  haltReboot(state, disarmedProblem);
   return done;
 }
 

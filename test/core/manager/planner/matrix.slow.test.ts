@@ -36,6 +36,8 @@ function flawsOf(scene: MoveScene, allowedIds: readonly number[], maxMoves: numb
 
 function allowedEnds(cause: string, fault: Fault, isLive: boolean, isRunning: boolean): number[] {
   if (cause === 'balancing' && fault.delaysBalancing) return [1];
+  // A refill is not worth a second attempt.
+  if (cause === 'refill' && fault.isLearnt) return [1, 3];
   // An operator may overrule some filters. If the set does not work there, it returns or is evacuated.
   if (cause === 'request') return fault.refusesRequest ? [1] : [1, 2, 3];
   return (fault.needs === 'live' && !isLive) || (fault.needs === 'running' && !isRunning) ? [2, 3] : [3];
