@@ -17,8 +17,10 @@ import type { Command } from '../core/state/cluster-state.js';
 import type { ClusterConfiguration, ClusterEvent } from '../ports/cluster.js';
 import type { FenceDevices } from '../ports/fence-devices.js';
 import { EventCounts } from '../status/event-counts.js';
+import { bareReportInput } from '../status/input.js';
 import { type Losses, LossForecast } from '../status/losses.js';
 import type { AgentEvent } from '../status/report.js';
+import { statusReport } from '../status/status.js';
 import type { Tasks } from '../status/tasks.js';
 import { ArchiveReports } from './archive-reports.js';
 import type { Checks } from './checks.js';
@@ -116,6 +118,7 @@ export class Agent {
       request: (command) => this.request(command),
       noteBug: (part, subject, error) => this.noteBug(part, subject, error),
       report: (subject, run) => this.#report(subject, run),
+      status: () => statusReport(bareReportInput(ports.clock, this)),
     };
     this.#monitors = new HostMonitors(loop, ports);
     ({ checks: this.checks, drbd: this.drbd, supplies: this.supplies } = this.#monitors);

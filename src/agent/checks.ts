@@ -50,7 +50,8 @@ export class Checks {
   #waiting: string[] = [];
   #roundMs = Number.NEGATIVE_INFINITY;
   #lastMs = Number.NEGATIVE_INFINITY;
-  #isChecking = false;
+  /** The resource whose periodic check is in progress. */
+  #checking: string | null = null;
   #hasNews = false;
   #obstacleDueMs = 0;
   #restEndMs = Number.NEGATIVE_INFINITY;
@@ -95,7 +96,7 @@ export class Checks {
     this.#services = services;
     const sinceMs = nowMs - this.#lastMs;
     if (sinceMs < gapMs) return;
-    if (this.#isChecking) {
+    if (this.#checking !== null) {
       this.#restEndMs = nowMs + Math.min(rest.factor * sinceMs, rest.maxMs);
       return;
     }
@@ -117,7 +118,7 @@ export class Checks {
     const sid = this.#nextChanged(state) ?? this.#nextObstacle(nowMs) ?? this.#nextInRound(nowMs);
     const service = sid === undefined ? undefined : services[sid];
     if (service === undefined) return;
-    this.#isChecking = true;
+    this.#checking = service.sid;
     if (typeOf(service.sid) === 'vm' || hasDisks(driverOf(this.#drivers, service.sid), service))
       this.#checked.set(service.sid, service);
     this.#check({ ...service, place: this.#placeOf(service) })
@@ -127,7 +128,7 @@ export class Checks {
       // The check is inconclusive for now, so the last result stands.
       .catch(() => undefined)
       .finally(() => {
-        this.#isChecking = false;
+        this.#checking = null;
       });
   }
 
@@ -261,6 +262,11 @@ export class Checks {
     const all = lists.flat().slice(0, limits.obstacles).map(shortened);
     this.#blockers = { lists, all: all.length === 0 ? undefined : all };
     return this.#blockers.all;
+  }
+
+  /** True until each resource has had its first check, or that was inconclusive. */
+  get hasUnchecked(): boolean {
+    return [this.#checking, this.#waiting.at(-1)].some((sid) => sid != null && !this.#found.has(sid));
   }
 
   /** True if the findings have changed since `obstacles` was last called. */

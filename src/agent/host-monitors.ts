@@ -12,6 +12,7 @@ import { HealthWatch } from './health/watch.js';
 import type { AgentLoop } from './loop.js';
 import { NodeReporter } from './node-report.js';
 import type { AgentPorts } from './ports.js';
+import { RebootReporter } from './rolling-reboot/reporter.js';
 
 /** The occasions on which the node's report may be due. */
 type Occasion = 'periodic' | 'afterHealthChange' | 'afterProxmoxChange' | 'afterRejoin';
@@ -22,6 +23,7 @@ export class HostMonitors {
   readonly definitions: Definitions;
   readonly supplies: HealthWatch;
   readonly arrivals: Arrivals;
+  readonly #reboot: RebootReporter | undefined;
   readonly #reporter: NodeReporter;
   readonly #loop: AgentLoop;
   readonly #clock: Clock;
@@ -47,12 +49,22 @@ export class HostMonitors {
       if (isRefused) this.checks.of(service).catch(() => undefined);
     });
     ports.inquiries?.onNews(() => this.publish('periodic'));
-    const reported = { drbd: this.drbd?.recorder, arrivals: this.arrivals };
+    const { rebootHost: host, log } = ports;
+    this.#reboot = host && new RebootReporter(loop, { host, clock, log, checks: this.checks });
+    const reported = { drbd: this.drbd?.recorder, arrivals: this.arrivals, reboot: this.#reboot };
     this.#reporter = new NodeReporter(node, ports, this.checks, this.supplies, reported);
   }
 
   /** Begins the checks that are due. */
   advance(): void {
+    const { node, report } = this.#loop;
+    this.#advanceChecks();
+    const last = this.#reboot?.report;
+    report('rolling reboot', () => node.cluster && this.#reboot?.advance(node.cluster));
+    if (this.#reboot?.report !== last) this.publish('periodic');
+  }
+
+  #advanceChecks(): void {
     const { node, report, noteBug } = this.#loop;
     const { cluster, log } = node;
     const clock = this.#clock;

@@ -19,6 +19,7 @@ import type { Forwarding } from './forwarding.js';
 import type { HealthWatch } from './health/watch.js';
 import type { HostChecks } from './host-checks.js';
 import type { Inquiries } from './inquiries.js';
+import type { RebootReporter } from './rolling-reboot/reporter.js';
 
 /** The part of `AgentPorts` that the report is built from. */
 export interface ReportPorts {
@@ -43,6 +44,7 @@ export interface ReportPorts {
 interface ReportParts {
   readonly drbd?: DrbdRecorder | undefined;
   readonly arrivals?: Arrivals;
+  readonly reboot?: Pick<RebootReporter, 'report'> | undefined;
 }
 
 /** The part of the report that comes from the load meter. */
@@ -104,7 +106,11 @@ export class NodeReporter {
     const migrationBlockers = this.#checks.migrationBlockers();
     const migrationRefusals = this.#checks.migrationRefusals(this.#node.log.committed);
     const migrationLinks = this.#ports.migrationLinks?.advance();
-    const [drbd, arrivals] = [this.#parts.drbd?.reports, this.#parts.arrivals?.report];
+    const [drbd, arrivals, reboot] = [
+      this.#parts.drbd?.reports,
+      this.#parts.arrivals?.report,
+      this.#parts.reboot?.report,
+    ];
     const isSame = base.host === host && base.inquiry === inquiry && base.forwarding === forwarding;
     const hasSameMoves = base.migrationBlockers === migrationBlockers && base.migrationRefusals === migrationRefusals;
     if (
@@ -112,7 +118,8 @@ export class NodeReporter {
       hasSameMoves &&
       base.migrationLinks === migrationLinks &&
       base.drbd === drbd &&
-      base.arrivals === arrivals
+      base.arrivals === arrivals &&
+      base.reboot === reboot
     )
       return due;
     const {
@@ -122,6 +129,7 @@ export class NodeReporter {
       migrationRefusals: _refusals,
       drbd: _drbd,
       arrivals: _arrivals,
+      reboot: _reboot,
       ...rest
     } = base;
     return {
@@ -134,6 +142,7 @@ export class NodeReporter {
       ...(migrationLinks && { migrationLinks }),
       ...(drbd && { drbd }),
       ...(arrivals && { arrivals }),
+      ...(reboot && { reboot }),
     };
   }
 

@@ -13,6 +13,7 @@ import type { KeptList } from '../ports/kept-list.js';
 import type { LoadMeter } from '../ports/load-meter.js';
 import type { Pulses } from '../ports/pulses.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
+import type { RebootHost } from '../ports/rolling-reboot.js';
 import type { StartGuard } from '../ports/start-guard.js';
 import type { StorageWatch } from '../ports/storage-watch.js';
 import type { Store } from '../ports/store.js';
@@ -75,6 +76,8 @@ export interface AgentPorts extends ArchivePorts {
   readonly lastWords: () => Promise<void>;
   /** Has the operating system power off this node. If absent, the node stays on after a shutdown of the cluster. */
   readonly powerOff?: () => Promise<void>;
+  /** If absent, this node does nothing in a rolling reboot, which then pauses. */
+  readonly rebootHost?: RebootHost;
   /** Stops this agent, hands over the watchdog and has the next one started. */
   readonly restart: (reason: string, isBug: boolean) => void;
   /** Encodes messages; as bytes if absent. The simulator saves time with another codec. */

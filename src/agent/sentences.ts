@@ -4,6 +4,7 @@ import { proofWords } from '../core/fencing/proofs.js';
 import type { Command } from '../core/state/cluster-state.js';
 import { isPresumed } from '../core/state/disk-locations.js';
 import type { Votes } from '../core/state/electorate.js';
+import type { ActivePhase, RebootCommand } from '../core/state/rolling-reboot.js';
 import type { ServiceState } from '../core/state/service-states.js';
 import { type ClusterOption, clusterOptions } from '../core/state/settings.js';
 import { unstoredCauses } from '../core/state/unstored.js';
@@ -65,6 +66,14 @@ export function describe(command: Command, name: Name): string {
       return `the cluster is starting: resources wait up to ${command.nodeWaitS} s for their nodes`;
     case 'cluster-started':
       return 'the cluster has started';
+    case 'rolling-reboot-start':
+    case 'rolling-reboot-pause':
+    case 'rolling-reboot-resume':
+    case 'rolling-reboot-cancel':
+    case 'rolling-reboot-step':
+    case 'rolling-reboot-halt':
+    case 'rolling-reboot-cleaned':
+      return describeReboot(command, name);
     case 'cluster-version':
       return `the cluster version is now ${command.version}${command.clusterId === undefined ? '' : `, and the cluster id is ${command.clusterId}`}: older agents are excluded`;
     case 'quorum-forced': {
@@ -98,6 +107,34 @@ export function describe(command: Command, name: Name): string {
       return describeVerdict(command);
     default:
       return describeNode(command, name);
+  }
+}
+
+const completedPhases: Readonly<Record<ActivePhase, (node: string) => string>> = {
+  waiting: (node) => `it is the turn of ${node} in the rolling reboot: it is being evacuated`,
+  evacuating: (node) => `${node} is empty and can be spared: it runs its before-reboot hooks`,
+  preparing: (node) => `${node} may reboot`,
+  rebooting: (node) => `${node} is back from its reboot, and is being checked`,
+  checking: (node) => `${node} is fit again: its turn in the rolling reboot is over`,
+  refilling: () => 'the rolling reboot is complete',
+};
+
+function describeReboot(command: RebootCommand, name: Name): string {
+  switch (command.type) {
+    case 'rolling-reboot-start':
+      return `a rolling reboot of ${list(command.nodeIds.map(name))} was requested`;
+    case 'rolling-reboot-pause':
+      return 'the rolling reboot was paused';
+    case 'rolling-reboot-resume':
+      return `the rolling reboot was resumed${command.skips ? ' with the next node' : ''}`;
+    case 'rolling-reboot-cancel':
+      return 'the rolling reboot was cancelled';
+    case 'rolling-reboot-step':
+      return completedPhases[command.completed](command.nodeId === null ? '' : name(command.nodeId));
+    case 'rolling-reboot-halt':
+      return `the rolling reboot has paused, because ${command.problem.text}`;
+    case 'rolling-reboot-cleaned':
+      return `${name(command.nodeId)} has finished its after-run hooks`;
   }
 }
 

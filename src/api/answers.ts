@@ -43,6 +43,7 @@ import type {
   StatusReport,
   TimingReport,
 } from '../status/report.js';
+import type { RollingRebootStatus } from '../status/rolling-reboot.js';
 import type { Task } from '../status/tasks.js';
 
 /** The answers to GET. */
@@ -62,6 +63,7 @@ export interface Reads {
   '/v1/guests': GuestList;
   '/v1/proxmox': ProxmoxStatus;
   '/v1/cluster/shutdown': ShutdownStatus;
+  '/v1/cluster/reboot': { readonly rollingReboot: RollingRebootStatus | null };
   '/v1/force-quorum': ForcedQuorumPlan;
   '/v1/fence-devices': { readonly devices: readonly FenceDeviceStatus[] };
   '/v1/decisions': DecisionAnswer;

@@ -227,7 +227,11 @@ export const routes: readonly Route[] = [
   read('/v1/cluster/shutdown', 'the progress of a shutdown or start of the whole cluster', (control) =>
     control.clusterShutdown(),
   ),
-  ...changeRoutes('/v1/cluster/shutdown', '/v1/force-quorum'),
+  ...changeRoutes('/v1/cluster/shutdown', '/v1/cluster/reboot'),
+  read('/v1/cluster/reboot', 'the progress of the rolling reboot, or the outcome of the last one', (control) => ({
+    rollingReboot: control.rollingReboot(),
+  })),
+  ...changeRoutes('/v1/cluster/reboot', '/v1/force-quorum'),
   local('/v1/force-quorum', 'the nodes that must be powered off before quorum is forced, and the risks', (control) =>
     control.forcedQuorumPlan(),
   ),

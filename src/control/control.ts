@@ -23,6 +23,7 @@ import type {
   StatusSummary,
   TimingReport,
 } from '../status/report.js';
+import type { RollingRebootStatus } from '../status/rolling-reboot.js';
 import type { Task } from '../status/tasks.js';
 import type { ClusterChanges } from './changes/cluster-changes.js';
 import type { ForcedQuorumPlan } from './changes/forced-quorum.js';
@@ -109,6 +110,8 @@ export interface AgentControl {
   setAside(): Promise<string | null>;
   /** @throws HF_NO_QUORUM without corosync */
   clusterShutdown(): ShutdownStatus;
+  /** Returns the one in progress, or else the last one; null if there never was one. */
+  rollingReboot(): RollingRebootStatus | null;
   /** Sorted by name. */
   resources(): readonly ResourceConfig[];
   /** @throws HF_NOT_FOUND with the most similar name; HF_NO_QUORUM while this node knows nothing of the cluster */

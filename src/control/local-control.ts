@@ -4,6 +4,7 @@ import { HoldfastError } from '../core/errors.js';
 import type { BlockedResource } from '../core/explain/blocked.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import type { Spread } from '../core/explain/spreading.js';
+import { Round } from '../core/manager/round.js';
 import { compareText, typeOf } from '../core/names.js';
 import { stallOf } from '../core/node/progress.js';
 import { compileRules } from '../core/placement/compiled-rules.js';
@@ -24,6 +25,7 @@ import { withFailoverTimes } from '../status/failover-tasks.js';
 import { diskReport } from '../status/heartbeat-disk/report.js';
 import type { AgentEvent, DiskReport, LossReport, StatusReport } from '../status/report.js';
 import { withRestarts } from '../status/restart-tasks.js';
+import { type RollingRebootStatus, rollingRebootStatus } from '../status/rolling-reboot.js';
 import type { Task } from '../status/tasks.js';
 import { ClusterChanges } from './changes/cluster-changes.js';
 import { type ForcedQuorumPlan, forcedQuorumPlan } from './changes/forced-quorum.js';
@@ -129,6 +131,10 @@ export class LocalControl implements AgentControl {
 
   setAside(): Promise<string | null> {
     return this.#agent.setAside();
+  }
+
+  rollingReboot(): RollingRebootStatus | null {
+    return rollingRebootStatus(new Round(managerInputOf(this.#agent)));
   }
 
   clusterShutdown(): ShutdownStatus {

@@ -16,6 +16,7 @@ import type { Systemd } from '../host/drivers/systemd/systemd.js';
 import { pinBootId } from '../host/os/boot-id.js';
 import { createHostClock, readBootId, volatileWarning } from '../host/os/machine.js';
 import type { Native } from '../host/os/native.js';
+import { HostReboot } from '../host/rolling-reboot/reboot-host.js';
 import { HostStartGuard } from '../host/start-guard.js';
 import { FileStore } from '../host/store/file-store.js';
 import { IncidentFile } from '../host/store/incident-file.js';
@@ -35,6 +36,8 @@ import { asObserver, createProxmox } from './proxmox.js';
 import { findWatchdog, isIdle } from './watchdog.js';
 export interface Basics {
   readonly config: Config;
+  /** That of holdfast.conf. */
+  readonly configDirectory: string;
   readonly native: Native;
   readonly log: Logger;
 }
@@ -42,7 +45,7 @@ export interface Basics {
 export type Adapters = Awaited<ReturnType<typeof openAdapters>>;
 
 /** @param node is called only once the agent exists */
-export async function openAdapters({ config, native, log }: Basics, node: () => LocalNode) {
+export async function openAdapters({ config, configDirectory, native, log }: Basics, node: () => LocalNode) {
   const clock = createHostClock(native);
   const resetFiles = new ResetFiles(config.stateDir);
   const lastNotes = await resetFiles.loadNotes();
@@ -82,6 +85,12 @@ export async function openAdapters({ config, native, log }: Basics, node: () => 
     corosyncConf: watchConf(),
     startGuard,
     migration,
+    rebootHost: new HostReboot({
+      configDirectory,
+      logDirectory: join(config.stateDir, 'hooks'),
+      run: host.run,
+      testMigrationLinks: () => migration.links.testNow(),
+    }),
     host,
     proxmox,
     isObserving,

@@ -57,6 +57,7 @@ export function agentPorts(
     ...(proxmox === null ? { addressIn, migrationLinks: adapters.migration.links } : { proxmox: () => proxmox.report }),
     corosyncConf: () => adapters.corosyncConf().summary,
     powerOff: powerOffHost,
+    rebootHost: adapters.rebootHost,
     successorNote: successorNoteIn(runtimeDirectoryOf(config)),
   };
 }

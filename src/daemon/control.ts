@@ -26,7 +26,7 @@ export type Exchanges = ReturnType<typeof createExchanges>;
 
 /** Returns the parts that put questions to the other nodes, and answer theirs. */
 export function createExchanges(
-  { drivers, host, options, watchdog, clock, migration }: Adapters,
+  { drivers, host, options, watchdog, clock, migration, rebootHost }: Adapters,
   settings: { readonly configFile: string | undefined; readonly socket: string },
   node: () => LocalNode,
   serveForwarded: (request: ForwardedRequest) => Promise<unknown>,
@@ -41,7 +41,7 @@ export function createExchanges(
     doctor: clusterDoctor(doctorSettings),
     hostChecks: createHostChecks(doctorSettings, incarnation, watchdog.info, clock),
     forwarding: new Forwarding({ clock, incarnation }, serveForwarded),
-    inquiries: createInquiries(drivers, host.run, incarnation, clock, self, migration.links),
+    inquiries: createInquiries(drivers, host.run, incarnation, clock, self, migration.links, rebootHost),
   };
 }
 

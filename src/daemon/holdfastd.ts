@@ -1,5 +1,6 @@
 /** The daemon of one node. This is its start-up sequence, which wires the ports, the agent and the status socket together. */
 
+import { dirname, resolve } from 'node:path';
 import type { Logger } from 'pino';
 import { Agent } from '../agent/agent.js';
 import { packageVersion as version } from '../api/version.js';
@@ -40,7 +41,7 @@ async function main(argv: readonly string[]): Promise<void> {
   const native = loadNative();
   const toJournal = isOutputJournal() ? (entry: string) => native.notify(journalSocket, entry) : null;
   const log = createLogger(config.logLevel, toJournal);
-  const basics = { config, native, log };
+  const basics = { config, configDirectory: dirname(resolve(configFile ?? defaultConfigFile)), native, log };
   ignoreHangup(log);
   if (configProblem !== null) log.error({}, configProblem.text);
 

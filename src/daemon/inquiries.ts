@@ -2,6 +2,7 @@
 
 import { Inquiries } from '../agent/inquiries.js';
 import { type PrecheckingNode, precheckHere } from '../agent/prechecks.js';
+import { surveyHere } from '../agent/rolling-reboot/survey.js';
 import type { HostQuestion, Sighting } from '../core/protocol/messages.js';
 import { inspectDisk } from '../host/heartbeat-disk/inspection.js';
 import { heartbeatDiskProblem, sandboxProblem } from '../host/heartbeat-disk/problems.js';
@@ -10,6 +11,7 @@ import type { CommandRunner } from '../host/os/process.js';
 import { isService } from '../host/os/systemd-notify.js';
 import type { Clock } from '../ports/clock.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
+import type { RebootHost } from '../ports/rolling-reboot.js';
 
 export function createInquiries(
   drivers: ReadonlyMap<string, ResourceDriver>,
@@ -18,10 +20,12 @@ export function createInquiries(
   clock: Clock,
   self: () => PrecheckingNode,
   links: Pick<HostMigrationLinks, 'testNow'>,
+  rebootHost: RebootHost,
 ): Inquiries {
   const examine = async (question: HostQuestion): Promise<readonly Sighting[]> => {
     if (question.kind === 'vms') return (await drivers.get('vm')?.vms?.sightingsOf(question.vms)) ?? [];
     if (question.kind === 'precheck') return precheckHere(drivers, question.resources, self());
+    if (question.kind === 'reboot') return surveyHere(rebootHost);
     if (question.kind === 'migration-links')
       return (await links.testNow()).map(({ node, reason }) => ({ about: node, problem: reason }));
     const { path, clusterName } = question;

@@ -5,6 +5,7 @@ import { protectionOf } from '../core/node/heartbeats.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import type { Problem } from '../core/problem.js';
 import type { IncidentBook } from '../incidents/book.js';
+import type { Clock } from '../ports/clock.js';
 import type { KeeperStats, Protection, SecondaryWatchdog, WatchdogInfo } from '../ports/watchdog.js';
 import type { EventCounts } from './event-counts.js';
 import type { Losses } from './losses.js';
@@ -63,4 +64,20 @@ export interface ReportInput {
 
 export function presentProtection({ node, protection }: ReportInput): Protection {
   return node.cluster === null ? protection : (protectionOf(node, node.cluster) as Protection);
+}
+
+/** Returns what an agent knows without the daemon around it. That covers the cluster, but not this host's watchdog. */
+export function bareReportInput(
+  clock: Clock,
+  {
+    node,
+    connected,
+    failed,
+    counts,
+    storeProblem,
+  }: Pick<ReportInput, 'node' | 'connected' | 'failed' | 'counts' | 'storeProblem'>,
+): ReportInput {
+  const host = { watchdog: null, watchdogProblem: null, keeper: null, hypervisor: null };
+  const about = { nowMs: clock.bootMs(), wallMs: clock.wallMs(), version: '', resourceTypes: [] };
+  return { node, connected, failed, counts, storeProblem, protection: 'protected', ...host, ...about };
 }

@@ -9,6 +9,7 @@ import type { QuorumLeft } from '../core/log/usable-votes.js';
 import type { RuleNote } from '../core/placement/rules.js';
 import type { Problem } from '../core/problem.js';
 import type { HostFinding, HostReport, LrmMode, ServerLocks } from '../core/protocol/messages.js';
+import type { OkToStop } from '../core/protocol/rolling-reboot.js';
 import type { ClusterShutdown } from '../core/state/cluster-shutdown.js';
 import type { Disarm, Order } from '../core/state/cluster-state.js';
 import type { NodeLoad } from '../core/state/load.js';
@@ -19,6 +20,7 @@ import type { KeeperState, Protection, SecondaryWatchdog } from '../ports/watchd
 import type { DrbdStatus } from './drbd.js';
 import type { EventCounts } from './event-counts.js';
 import type { ClusterProblem } from './problems/cluster-problem.js';
+import type { RollingRebootStatus } from './rolling-reboot.js';
 import type { Activity, Condition } from './states.js';
 
 export interface NodeStatus {
@@ -95,6 +97,10 @@ export interface NodeStatus {
   readonly storage?: readonly MonitoredPart[];
   readonly networks?: readonly MonitoredPart[];
   readonly failover?: FailoverTimes;
+  /** Why it needs a reboot, as a clause. Absent if nothing calls for one, or if that is unknown. */
+  readonly needsReboot?: string;
+  /** Whether its ok-to-stop hooks can spare it. Absent unless it is in maintenance and reachable, and for an older agent. */
+  readonly okToStop?: OkToStop;
 }
 
 export interface MonitoredPart {
@@ -404,6 +410,8 @@ export interface StatusReport {
   readonly disarm: Pick<Disarm, 'mode' | 'phase'> | null;
   /** The phase of a shutdown of the whole cluster, or of the start after it. Absent while the cluster is running. */
   readonly shutdown?: ClusterShutdown['phase'];
+  /** Absent unless a rolling reboot is in progress, or has left something to do. */
+  readonly rollingReboot?: RollingRebootStatus;
   /** Absent unless a shorter fence bound than this node's would be safe. */
   readonly shorterBound?: BoundAdvice;
   /** For how long this node may stand still and yet not be reset or powered off. Absent without corosync. */
@@ -422,7 +430,10 @@ export interface StatusReport {
 }
 
 /** The part of the status that is cheap to build, however many resources there are. */
-export type StatusSummary = Omit<StatusReport, 'problems' | 'nodes' | 'badLinks' | 'services' | 'rulesDropped'>;
+export type StatusSummary = Omit<
+  StatusReport,
+  'problems' | 'nodes' | 'badLinks' | 'services' | 'rulesDropped' | 'rollingReboot'
+>;
 
 export type ServiceFacts = Omit<ServiceStatus, 'activity'>;
 export type NodeFacts = Omit<NodeStatus, 'condition'>;

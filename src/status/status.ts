@@ -58,6 +58,7 @@ import type {
   WatchdogStatus,
 } from './report.js';
 import { hasRebooted } from './resource-faults.js';
+import { isOpen, rollingRebootStatus } from './rolling-reboot.js';
 import { storeProblemOf, storeState } from './store.js';
 import { versionStatus } from './upgrade.js';
 import { survivedStall } from './vm-nodes.js';
@@ -88,12 +89,14 @@ export function statusReport(input: ReportInput): StatusReport {
     .sort((a, b) => (a.sid < b.sid ? -1 : 1))
     .map((service) => serviceStatus(cluster, service, details));
   const nodes = cluster?.electorate.nodes ?? [];
+  const rollingReboot = orElse(null, gaps, () => (round ? rollingRebootStatus(round) : null));
   const facts = {
     ...statusSummary({ ...input, blocked: staying }, gaps),
     nodes: cluster === null ? [] : nodes.map(({ nodeId }) => nodeStatus(input, cluster, nodeId, staying)),
     badLinks: cluster === null ? [] : badLinkStatus(cluster, nowMs),
     services,
     rulesDropped: round?.input.rules.dropped ?? [],
+    ...(rollingReboot !== null && isOpen(rollingReboot) && { rollingReboot }),
   };
   return interpreted(facts, warningTable);
 }
@@ -242,6 +245,7 @@ function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, st
   const peer = cluster.peers.get(nodeId);
   const isHeard = peer !== undefined && isLive(peer, cluster.selfId, nowMs);
   const failover = failoverTimes(node, cluster, nodeId);
+  const { need, okToStop } = reported?.reboot ?? {};
   const awaitsReboot = heartbeat?.lrm.awaitsReboot === true;
   const votes = cluster.electorate.nodes.find((each) => each.nodeId === nodeId)?.votes ?? 0;
   return {
@@ -277,6 +281,8 @@ function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, st
     load: measured?.node ?? null,
     ...(isHeard && reportedDetails(loadsOf(new Map([[nodeId, peer]]), nowMs).get(nodeId))),
     ...(failover && { failover }),
+    ...(need !== undefined && { needsReboot: need }),
+    ...(record?.maintenance && okToStop && { okToStop }),
   };
 }
 

@@ -99,7 +99,8 @@ export class ChangePlanner {
     const found = new Map(made.flatMap((change) => [...(change.found ?? [])]));
     const sourceIds = made.flatMap(({ command }) => sourceOfMigration(this.#state, command) ?? []);
     const untested = await testMigrationLinks(this.#agent, this.#ports.hosts, sourceIds);
-    const preview = previewCommands(managerInputOf(this.#agent), steps, found);
+    const own = accepted.length === 1 ? accepted[0]?.preview : undefined;
+    const preview = own ?? previewCommands(managerInputOf(this.#agent), steps, found);
     const warnings = [...accepted.flatMap((change) => change.warnings), ...untested];
     const unchanged = made.length === 0 && refusals.length === 0 && ({ unchanged: true } as const);
     const alsoAgreed = made.flatMap((change) => change.alsoAgreed ?? []);

@@ -6,6 +6,7 @@
 import type { Checks } from '../../agent/checks.js';
 import type { Forwarding } from '../../agent/forwarding.js';
 import type { HostReply } from '../../agent/inquiries.js';
+import type { Preview } from '../../core/explain/preview.js';
 import type { Prospect } from '../../core/log/usable-votes.js';
 import type { Reason } from '../../core/placement/filters.js';
 import type { RuleInput } from '../../core/placement/rules.js';
@@ -74,6 +75,8 @@ export interface PlannedChange {
   readonly found?: ReadonlyMap<string, number> | undefined;
   /** What a confirmation covers although no forecast shows it, such as a deleted rule. Only digests read these facts. */
   readonly alsoAgreed?: readonly string[];
+  /** The effect of the change, if its planner has had to forecast more than the command alone sets off. */
+  readonly preview?: Preview;
   /** The client accepts what the checks object to. */
   readonly isForced?: boolean;
 }

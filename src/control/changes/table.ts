@@ -37,6 +37,13 @@ import { type PlannedChange, planned, type RowContext } from './planned-change.j
 import { planGroupAdd, planGroupRemove, planGroupSet, planRuleAdd, planRuleRemove, planRuleSet } from './policies.js';
 import { planRemove } from './removal.js';
 import { planAdd, planPauseProbe, planRestart, planSet, planStop } from './resources.js';
+import {
+  planRebootCancel,
+  planRebootPause,
+  planRebootResume,
+  planRollingReboot,
+  rebootBody,
+} from './rolling-reboot.js';
 import { refuseUnmanagedGuests } from './unmanaged-guests.js';
 import { planAcceptOlder, refuseUnconfirmedOlder } from './unstored.js';
 import { planFinishUpgrade } from './upgrade.js';
@@ -298,6 +305,25 @@ const rows = {
     body: z.strictObject({ nodeWaitS: z.exactOptional(integer(0, longestShutdownWaitS)) }),
     plan: (context, _name, { nodeWaitS }) => planClusterStart(context, nodeWaitS),
   }),
+  '/v1/cluster/reboot': row({
+    description: 'reboots these nodes, or all, one after another: {nodes, ifNeeded, allowRestart, stopUnmanaged}',
+    subject: null,
+    body: rebootBody,
+    plan: (context, _name, body) => planRollingReboot(context, body),
+  }),
+  '/v1/cluster/reboot/pause': row({
+    description: 'pauses the rolling reboot',
+    subject: null,
+    body: empty,
+    plan: planRebootPause,
+  }),
+  '/v1/cluster/reboot/resume': row({
+    description: 'resumes it, perhaps without the current node: {skip}',
+    subject: null,
+    body: z.strictObject({ skip: boolean.default(false) }),
+    plan: (context, _name, { skip }) => planRebootResume(context, skip),
+  }),
+  '/v1/cluster/reboot/cancel': row({ description: 'cancels it', subject: null, body: empty, plan: planRebootCancel }),
   '/v1/force-quorum': row({
     description: 'continues without these nodes, which are confirmed to be off: {off, emptyStore}',
     subject: null,

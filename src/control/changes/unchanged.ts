@@ -4,6 +4,7 @@ import { tryOut } from '../../core/state/apply/apply.js';
 import { changedResource, isRestartPending, pauseProbe, stopResource } from '../../core/state/apply/resources.js';
 import type { ApplyResult, ClusterState, Command } from '../../core/state/cluster-state.js';
 import { asConfigured } from '../../core/state/pending-change.js';
+import { isHeldForReboot } from '../../core/state/rolling-reboot.js';
 
 /** Compares as JSON would, because parsed bodies and stored records may have different prototypes. */
 export function isSame(a: unknown, b: unknown): boolean {
@@ -33,6 +34,8 @@ export function changesNothing(state: ClusterState, command: Command): boolean {
     case 'rule-set':
       return isSame(command.rule, state.rules[command.rule.id]);
     case 'node-maintenance':
+      // The operator takes over a maintenance that a rolling reboot would end.
+      if (state.rollingReboot?.ownsMaintenance && isHeldForReboot(state, command.nodeId)) return false;
       return state.nodes[command.nodeId]?.maintenance === command.enabled;
     case 'arm':
       return state.disarm === null;

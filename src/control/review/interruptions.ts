@@ -7,8 +7,8 @@ import { type ClusterState, type Command, isBatchPart, partsOf } from '../../cor
 import { list } from '../../core/text.js';
 import { impliesRules } from './policies.js';
 
-/** The first two say themselves what they stop, and a disarm stops nothing. */
-const unpreviewed: readonly Command['type'][] = ['cluster-shutdown', 'quorum-forced', 'disarm'];
+/** The first three say themselves what they stop, and a disarm stops nothing. */
+const unpreviewed: readonly Command['type'][] = ['cluster-shutdown', 'quorum-forced', 'rolling-reboot-start', 'disarm'];
 
 /** A preview visits all resources, so it is skipped for a change that cannot reach another one. */
 function mayInterrupt(state: ClusterState, all: readonly Command[]): boolean {

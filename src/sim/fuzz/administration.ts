@@ -72,6 +72,12 @@ const changes: Readonly<Record<ChangePath, (scene: Scene) => Drawn>> = {
   '/v1/arm': () => ({}),
   '/v1/cluster/shutdown': shutdown,
   '/v1/cluster/start': () => ({}),
+  '/v1/cluster/reboot': ({ random, node }) => ({
+    body: { nodes: random.chance(0.7) ? [] : [node], allowRestart: random.chance(0.5) ? 'all' : [] },
+  }),
+  '/v1/cluster/reboot/pause': () => ({}),
+  '/v1/cluster/reboot/resume': ({ random }) => ({ body: { skip: random.chance(0.3) } }),
+  '/v1/cluster/reboot/cancel': () => ({}),
   '/v1/force-quorum': ({ nodeId }) => ({ kind: 'force-quorum', node: nodeId }),
   '/v1/upgrade/finish': () => ({}),
 };

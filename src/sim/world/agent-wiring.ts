@@ -3,11 +3,13 @@
 import { Inquiries } from '../../agent/inquiries.js';
 import type { AgentPorts } from '../../agent/ports.js';
 import { precheckHere } from '../../agent/prechecks.js';
+import { surveyHere } from '../../agent/rolling-reboot/survey.js';
 import { type HostAccess, noHosts } from '../../control/changes/planned-change.js';
 import { blankRecord } from '../../core/log/log.js';
 import type { AsideMemory, NodeOptions } from '../../core/node/local-node.js';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
 import type { HostQuestion } from '../../core/protocol/messages.js';
+import { rollingRebootSince } from '../../core/state/needed-version.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
 import type { NoteContent } from '../../ports/successor-note.js';
 import { agentLog, HostedAgent, ProcessState } from './agent.js';
@@ -22,13 +24,14 @@ import { checkFailure, checkFencedBoot, checkLogLine, checkStart } from './node-
 import type { LogLine, SimNodeOptions } from './options.js';
 import type { SimOperation } from './resource-faults.js';
 import { type DriverSurroundings, migratesLive, simDrivers, type Truth } from './resources.js';
+import type { SimRebootHost } from './rolling-reboot.js';
 import type { SelfResets } from './self-resets.js';
 import { type SimDisk, SimStore } from './store.js';
 import type { Surroundings } from './surroundings.js';
 import type { HostTimeline } from './time.js';
 import { SimKeeper, type SimWatchdogDevice } from './watchdog.js';
 
-/** From the request to power off until systemd stops the agent. */
+/** From the request to power off or reboot until systemd stops the agent. */
 const systemdMs = 200;
 
 export interface Process {
@@ -50,6 +53,7 @@ interface Host extends CheckedNode {
   readonly disk: SimDisk;
   readonly corosync: SimCorosync;
   readonly loads: SimLoadMeter;
+  readonly rebootHost: SimRebootHost;
   readonly pulses: SimPulses | null;
   readonly readyBootId: string | null;
   readonly writesUntilMs: Map<string, number>;
@@ -58,6 +62,7 @@ interface Host extends CheckedNode {
   hosts: HostAccess;
   reset(why: string): void;
   powerOffForAgent(): void;
+  rebootForAgent(): void;
 }
 
 /** What the node shows only to its agents. */
@@ -220,8 +225,16 @@ export class AgentWiring {
     });
     this.#host.drivers = drivers;
     const { nodeId, bootId } = this.#host;
+    const inBoot = (delayMs: number, run: () => void): void =>
+      void timeline.after(delayMs, () => this.#host.up && this.#host.boots === boots && run());
+    const rebootHost = this.#host.rebootHost.portFor({
+      after: inBoot,
+      deliver: state.deliver,
+      reboot: () => inBoot(systemdMs, () => this.#host.rebootForAgent()),
+    });
     const examine = async (question: HostQuestion) => {
       this.#world.settle();
+      if (question.kind === 'reboot') return surveyHere(rebootHost);
       return question.kind === 'precheck'
         ? precheckHere(drivers, question.resources, {
             selfId: nodeId,
@@ -232,7 +245,7 @@ export class AgentWiring {
     const inquiries = new Inquiries({ clock: inLoop, incarnation: `${bootId}.${this.#agentStarts}`, examine });
     // No simulated host has anything to say to the other questions.
     const askHosts: HostAccess['askHosts'] = async (question) =>
-      question.kind === 'precheck' ? inquiries.ask(question) : [];
+      question.kind === 'precheck' || question.kind === 'reboot' ? inquiries.ask(question) : [];
     this.#host.hosts = { ...noHosts, askHosts };
     const { wallMs } = inLoop;
     const store = new SimStore({
@@ -289,6 +302,7 @@ export class AgentWiring {
       },
       powerOff: async () =>
         void timeline.after(systemdMs, () => this.#host.boots === boots && this.#host.powerOffForAgent()),
+      ...(this.#host.protocol >= rollingRebootSince && { rebootHost }),
       codec: codec.forVersion(this.#host.protocol),
       ...this.#world.portsOf?.({
         nodeId: this.#host.nodeId,

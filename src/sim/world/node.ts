@@ -17,6 +17,7 @@ import type { SimPulses } from './network/pulses.js';
 import { checkArrival } from './node-checks.js';
 import type { NodeDefaults, SimNodeOptions, TruthChange } from './options.js';
 import type { Truth } from './resources.js';
+import { SimRebootHost } from './rolling-reboot.js';
 import { SelfResets } from './self-resets.js';
 import { SimDisk } from './store.js';
 import type { Surroundings } from './surroundings.js';
@@ -43,6 +44,7 @@ export class SimNode implements Machine {
   readonly disk: SimDisk;
   readonly loads: SimLoadMeter;
   readonly bugs = new PlantedBugs();
+  readonly rebootHost = new SimRebootHost();
   /** Null: the node has none. */
   readonly watchdog: SimWatchdogDevice | null;
   up = false;
@@ -274,6 +276,7 @@ export class SimNode implements Machine {
     this.#busyUntilMs.clear();
     this.writesUntilMs.clear();
     this.#wiring.onBoot();
+    this.rebootHost.onBoot();
     const { boots } = this;
     const agentMs = random.within(bootMs);
     const ifSame = (run: () => void) => (): void => {
@@ -455,6 +458,10 @@ export class SimNode implements Machine {
   powerOffForAgent(): void {
     this.hasAskedForPowerOff = true;
     this.shutDown('poweroff');
+  }
+
+  rebootForAgent(): void {
+    this.shutDown('reboot');
   }
 
   /** SIGSTOP, which also stops the keeper thread. */

@@ -5,7 +5,7 @@ import type { Reports } from '../../control/local-control.js';
 import { AssertionError } from '../../core/errors.js';
 import type { Clock } from '../../ports/clock.js';
 import { healthOf } from '../../status/health-check.js';
-import type { ReportInput } from '../../status/input.js';
+import { bareReportInput, type ReportInput } from '../../status/input.js';
 import { statusReport, statusSummary, timingReport } from '../../status/status.js';
 import type { HostedAgent } from './agent.js';
 import type { SimNode } from './node.js';
@@ -15,10 +15,7 @@ function notHere(): never {
 }
 
 export function reportInputOf({ clock }: { readonly clock: Clock }, agent: Agent): ReportInput {
-  const { node, connected, failed, counts, storeProblem } = agent;
-  const host = { watchdog: null, watchdogProblem: null, keeper: null, hypervisor: null };
-  const about = { nowMs: clock.bootMs(), wallMs: clock.wallMs(), version: '', resourceTypes: [] };
-  return { node, connected, failed, counts, storeProblem, protection: 'protected', ...host, ...about };
+  return bareReportInput(clock, agent);
 }
 
 export function reportsOf(host: Pick<SimNode, 'clock'>, agent: HostedAgent): Reports {

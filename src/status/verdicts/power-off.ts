@@ -196,8 +196,19 @@ function checkReplicas(report: StatusReport, name: string): Verdict | null {
     : refuses(`do not power off ${name}, because it ${fact}: 'holdfast status' says why`);
 }
 
-/** The node itself is empty, but the others may need its DRBD replicas or its vote. */
-function checkQuorum(report: StatusReport, { name, quorumLeft }: NodeStatus, fact: string): Verdict {
+/** Returns null unless the node's hooks cannot spare it, or have not answered. A no usually ends by itself, as in Ceph. */
+function checkHooks({ name, okToStop }: NodeStatus): Verdict | null {
+  if (okToStop?.answer === 'no') return waits(`${name} cannot be spared yet, because ${okToStop.problem.text}`);
+  return okToStop?.answer === 'unknown' ? waits(`${name} has not yet confirmed that it can be spared`) : null;
+}
+
+/** The node itself is empty, but the others may need its DRBD replicas, its vote, or what its hooks know of. */
+function checkQuorum(report: StatusReport, node: NodeStatus, fact: string): Verdict {
+  const verdict = checkVotes(report, node, fact);
+  return (verdict.maySwitchOff === true ? checkHooks(node) : null) ?? verdict;
+}
+
+function checkVotes(report: StatusReport, { name, quorumLeft }: NodeStatus, fact: string): Verdict {
   const needed = checkReplicas(report, name);
   if (needed !== null) return needed;
   const yes = { maySwitchOff: true, answer: `${fact}: you can power it off now` };

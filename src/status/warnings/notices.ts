@@ -190,6 +190,13 @@ export const disarmed: Notice = {
   title: () => 'The cluster is still disarmed',
   ignoresDisarm: true,
 };
+/** Nobody may be watching a run. An operator who has paused it is only reminded. */
+export const rebootPaused: Notice = {
+  ...lasting(0),
+  since: 6,
+  solved: () => 'The rolling reboot is no longer paused',
+  isExpected: ({ node }) => node.log.committed.rollingReboot?.pause?.by === 'operator',
+};
 /** A switchover takes less than three minutes. */
 export const proxmox = ofCluster(
   180,

@@ -25,6 +25,7 @@ import { lossWarnings } from '../losses.js';
 import { brokenLinkWarnings, migrationNetworkWarnings } from '../migration-network.js';
 import { observingWarning, proxmoxWarnings } from '../proxmox.js';
 import { bugWarnings, leadershipWarnings, logConflicts, slowDiskWarnings } from '../replicas.js';
+import * as rollingReboot from '../rolling-reboot.js';
 import { storeProblemOf } from '../store.js';
 import { versionWarnings } from '../upgrade.js';
 import { suspendedWarnings, vmWarning } from '../vm-nodes.js';
@@ -138,6 +139,9 @@ export const warningTable = {
   'node-suspended': { about: 'nodes', level: 'problem', title: 'A failover waits for a suspended node to be powered off', find: ({ node }) => suspendedWarnings(node), notify: lasting(60) },
   'node-fenced': { about: 'quorum', level: 'problem', title: 'This node is about to be reset', find: inCluster((cluster) => mayBeReset(cluster) && problem('this node was declared fenced, and is about to be reset')), notify: 'the other nodes send node-fenced' },
   'reboot-required': { about: 'nodes', level: 'problem', title: '{node} has to be rebooted', find: inCluster(nodes.rebootWarnings), notify: notices.reboot },
+  'reboot-paused': { about: 'nodes', level: 'warning', title: 'The rolling reboot is paused', find: ({ node }) => rollingReboot.pauseWarning(node), notify: notices.rebootPaused },
+  'reboot-left-node': { about: 'nodes', level: 'warning', title: 'A rolling reboot has left {node} in maintenance', find: ({ node }) => rollingReboot.leftWarnings(node), notify: { ...lasting(), since: 6 } },
+  'reboot-cleanup-failed': { about: 'nodes', level: 'warning', title: 'An after-run hook has failed on {node}', find: inCluster((cluster, { node }) => rollingReboot.cleanupWarnings(cluster, node.log)), notify: { ...lasting(300), since: 6 } },
   'removal-stuck': { about: 'services', level: 'problem', title: 'A removed resource cannot be stopped', find: ({ node }) => resources.removalWarnings(node), notify: lasting(300), explains: ['resource-down'] },
   'node-isolated': { about: 'quorum', level: 'problem', title: '{node} is isolated', find: inCluster(quorum.isolatedWarning), notify: notices.noQuorum, explains: ['lease-expiring', 'corosync-silent'] },
   'no-network': { about: 'quorum', level: 'problem', title: 'The network between the nodes is down', find: quorum.outageWarning, notify: notices.noNetwork, explains: ['lease-expiring', 'corosync-silent'] },

@@ -126,6 +126,10 @@ export const requests: Readonly<Record<ChangePath, (picks: Picks) => Request>> =
     picks.variant % 4 < 2 ? after(picks, '/v1/disarm') : after(picks, '/v1/disarm', '/v1/nodes/{node}/maintenance'),
   '/v1/cluster/shutdown': () => ({}),
   '/v1/cluster/start': (picks) => after(picks, '/v1/cluster/shutdown'),
+  '/v1/cluster/reboot': () => ({ body: { allowRestart: 'all' } }),
+  '/v1/cluster/reboot/pause': () => ({}),
+  '/v1/cluster/reboot/resume': () => ({}),
+  '/v1/cluster/reboot/cancel': () => ({}),
   '/v1/force-quorum': () => ({ body: { off: [] } }),
   '/v1/upgrade/finish': () => ({}),
 };

@@ -1,0 +1,156 @@
+/** Describes a rolling reboot, for the status, `holdfast cluster reboot`, the page and the warnings. */
+
+import { waitOf } from '../core/manager/rolling-reboot/phases.js';
+import type { Round } from '../core/manager/round.js';
+import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
+import { type Problem, problem, withoutRemedy } from '../core/problem.js';
+import type { NodeReport } from '../core/protocol/messages.js';
+import type { ClusterState } from '../core/state/cluster-state.js';
+import {
+  type ActivePhase,
+  type ActiveReboot,
+  activeReboot,
+  currentNodeId,
+  type RebootPhase,
+  type RollingReboot,
+  rebootCommand,
+} from '../core/state/rolling-reboot.js';
+import { counted, list, plural } from '../core/text.js';
+import type { Found } from './warnings/found.js';
+
+export interface RollingRebootStatus {
+  /** The log index of its request. */
+  readonly id: number;
+  /** That of the current node's turn. `refilling` follows the last turn. */
+  readonly phase: RebootPhase;
+  /** The node whose turn it is; null after the last. */
+  readonly node: string | null;
+  /** In the order of their turns. `skipped`: an operator has ended its turn, or has cancelled the run before that was over. */
+  readonly nodes: readonly { readonly name: string; readonly state: 'done' | 'current' | 'pending' | 'skipped' }[];
+  /** One sentence about the phase. */
+  readonly summary: string;
+  /** What the phase waits for, as a clause; null if nothing, or if the run is paused or has ended. */
+  readonly waitsFor: string | null;
+  /** Why it is paused, and how to continue; null if it is not. */
+  readonly pause: (Problem & { readonly by: 'operator' | 'manager' }) | null;
+  /** The nodes whose turn was broken off, and that stay in maintenance until an operator ends that. */
+  readonly leftInMaintenance: readonly string[];
+  /** The nodes that have yet to run their after-run hooks. `problem` is their last failure; null if there is none. */
+  readonly cleanups: readonly { readonly node: string; readonly isOnline: boolean; readonly problem: string | null }[];
+}
+
+/** Returns that of the run in progress, or else of the last one; null if there never was one. */
+export function rollingRebootStatus(round: Round): RollingRebootStatus | null {
+  const { state, loads, members } = round.input;
+  const { rollingReboot: run } = state;
+  if (run === undefined) return null;
+  const active = activeReboot(state);
+  const currentId = active && currentNodeId(active);
+  const nodes = run.nodeIds.map((nodeId, at): RollingRebootStatus['nodes'][number] => {
+    const name = nameIn(state, nodeId);
+    if (at < run.position) return { name, state: run.skippedIds.includes(nodeId) ? 'skipped' : 'done' };
+    return { name, state: active === undefined ? 'skipped' : nodeId === currentId ? 'current' : 'pending' };
+  });
+  const wait = active?.pause === null ? waitOf(round, active) : null;
+  return {
+    id: run.index,
+    phase: run.phase,
+    node: currentId == null ? null : nameIn(state, currentId),
+    nodes,
+    summary: active === undefined ? outcomeOf(run, nodes) : progressOf(state, active),
+    waitsFor: wait && withoutRemedy(wait.problem),
+    pause: active?.pause ? { ...pauseOf(state, active), by: active.pause.by } : null,
+    leftInMaintenance: leftIn(state),
+    cleanups: run.cleanupIds.flatMap((nodeId) => {
+      const [node, isOnline] = [state.nodes[nodeId], members.has(nodeId)];
+      if (node === undefined || node.state === 'gone') return [];
+      return { node: node.name, isOnline, problem: cleanupFailure(run, loads.get(nodeId))?.text ?? null };
+    }),
+  };
+}
+
+/** True if the status has to mention the run. */
+export function isOpen({ phase, leftInMaintenance, cleanups }: RollingRebootStatus): boolean {
+  return (
+    (phase !== 'done' && phase !== 'cancelled') ||
+    leftInMaintenance.length > 0 ||
+    cleanups.some((each) => each.isOnline)
+  );
+}
+
+function nameIn({ nodes }: ClusterState, nodeId: number): string {
+  return nodes[nodeId]?.name ?? `node id ${nodeId}`;
+}
+
+const doing: Readonly<Record<ActivePhase, (node: string) => string>> = {
+  waiting: (node) => `${node} is next`,
+  evacuating: (node) => `${node} is being evacuated`,
+  preparing: (node) => `${node} is preparing for its reboot`,
+  rebooting: (node) => `${node} is rebooting`,
+  checking: (node) => `${node} is back, and is being checked`,
+  refilling: () => 'all turns are over, and the nodes are getting their resources back',
+};
+
+function progressOf(state: ClusterState, run: ActiveReboot): string {
+  const nodeId = currentNodeId(run);
+  const turn = nodeId === null ? '' : ` (node ${run.position + 1} of ${run.nodeIds.length})`;
+  const name = nameIn(state, nodeId ?? 0);
+  if (run.pause === null) return doing[run.phase](name) + turn;
+  return `the rolling reboot is paused ${nodeId === null ? 'after the last node' : `at ${name}`}${turn}`;
+}
+
+function outcomeOf({ phase }: RollingReboot, nodes: RollingRebootStatus['nodes']): string {
+  const named = (wanted: string): string[] => nodes.flatMap(({ name, state }) => (state === wanted ? name : []));
+  const [done, skipped] = [named('done'), named('skipped')];
+  const rebooted = done.length === 0 ? 'no node' : list(done);
+  if (phase === 'cancelled')
+    return `the rolling reboot was cancelled after ${done.length} of ${counted(nodes.length, 'node')}`;
+  const except = skipped.length === 0 ? '' : `, and ${list(skipped)} ${plural(skipped.length, 'was', 'were')} skipped`;
+  return `the rolling reboot is complete: ${rebooted} ${plural(done.length || 1, 'has', 'have')} rebooted${except}`;
+}
+
+function pauseOf(state: ClusterState, run: ActiveReboot): Problem {
+  const { resume, cancel } = rebootCommand;
+  const reason = run.pause?.by === 'manager' ? run.pause.problem : null;
+  if (reason === null) return problem('an operator has paused the rolling reboot', `run '${resume}', or '${cancel}'`);
+  const nodeId = currentNodeId(run);
+  const skip = nodeId === null ? '' : `, with --skip to continue without ${nameIn(state, nodeId)}`;
+  const first = reason.remedy === undefined ? 'when that is solved, run' : `${reason.remedy}; then run`;
+  return problem(`the rolling reboot has paused, because ${withoutRemedy(reason)}`, `${first} '${resume}'${skip}`);
+}
+
+function leftIn(state: ClusterState): string[] {
+  const left = (state.rollingReboot?.leftIds ?? []).flatMap((nodeId) => state.nodes[nodeId] ?? []);
+  return left.flatMap(({ name, maintenance, state }) => (maintenance && state !== 'gone' ? name : []));
+}
+
+function cleanupFailure(run: RollingReboot, report: NodeReport | null | undefined): Problem | null {
+  const answer = report?.reboot?.answer;
+  return answer?.step === run.step && answer.wait?.kind === 'failed' ? answer.wait.problem : null;
+}
+
+// ---- warnings ----
+
+export function pauseWarning({ log: { committed } }: LocalNode): Found | null {
+  const run = activeReboot(committed);
+  return run?.pause ? pauseOf(committed, run) : null;
+}
+
+export function leftInMaintenance(node: string): Problem {
+  const cause = `${node} stays in maintenance, because its turn in a rolling reboot was broken off`;
+  return problem(cause, `check it, then run 'holdfast maintenance disable ${node}'`);
+}
+
+export function leftWarnings({ log }: LocalNode): Found[] {
+  return leftIn(log.committed).map((node) => ({ ...leftInMaintenance(node), node }));
+}
+
+export function cleanupWarnings({ peers }: ClusterPart, { committed }: LocalNode['log']): Found[] {
+  const { rollingReboot: run } = committed;
+  return (run?.cleanupIds ?? []).flatMap((nodeId) => {
+    const failure = run && cleanupFailure(run, peers.get(nodeId)?.load);
+    if (failure == null) return [];
+    const remedy = `${failure.remedy ?? 'fix that'}; it is retried every minute`;
+    return { ...problem(withoutRemedy(failure), remedy), node: nameIn(committed, nodeId) };
+  });
+}
