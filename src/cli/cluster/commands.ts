@@ -12,6 +12,7 @@ import {
   parseInteger,
   withWaitTimeout,
 } from '../kit/command-line.js';
+import { addRollingReboot } from '../rolling-reboot/commands.js';
 
 export function disarmMode(required = false): Argument {
   return new Argument(
@@ -71,11 +72,11 @@ function addShutdownCommands(cluster: Command, finish: Finish): void {
     );
 }
 
-/** Adds the commands that change corosync.conf, and those that shut down and start the cluster. */
+/** Adds the commands that change corosync.conf, and those that reboot, shut down and start the cluster. */
 export function addSetupCommands(program: Command, finish: Finish): void {
   const cluster = program
     .command('cluster')
-    .description('create, shut down or start the cluster, and change its nodes, addresses or key');
+    .description('create, reboot, shut down or start the cluster, and change its nodes, addresses or key');
   const setup = () => import('./setup.js');
   const giveVotes = async () => (await import('./reconfigure.js')).giveVotes();
   const bySsh = new Option('--ssh', "run 'holdfast cluster join' on the other nodes over ssh, as root");
@@ -123,6 +124,7 @@ export function addSetupCommands(program: Command, finish: Finish): void {
     .description("show corosync's nodes and links, and whether all nodes have the same configuration")
     .action(async (_options, command: Command) => finish(await (await setup()).clusterStatus(common(command))));
   addReconfigureCommands(cluster, finish);
+  addRollingReboot(cluster, finish);
   addShutdownCommands(cluster, finish);
 }
 

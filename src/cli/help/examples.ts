@@ -199,6 +199,11 @@ export const examples: Readonly<Record<string, readonly Example[]>> = {
   'cluster add-link': [['Use a second network', 'cluster add-link node1=10.0.1.1 node2=10.0.1.2 node3=10.0.1.3']],
   'cluster rotate-key': [['Replace the key, for example after a node was stolen', 'cluster rotate-key']],
   'cluster sync': [['Update a node that has missed a change', 'cluster sync']],
+  'cluster reboot': [
+    ['See the order of the nodes, and every move', 'cluster reboot --dry-run'],
+    ['Reboot the nodes that have a new kernel', 'cluster reboot --if-needed --wait'],
+    ['Continue a run that has paused', 'cluster reboot --resume'],
+  ],
   'cluster shutdown': [
     ['Stop all resources in order', 'cluster shutdown'],
     [

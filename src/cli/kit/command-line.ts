@@ -69,10 +69,10 @@ export function withTimeout(command: Command, timeoutS = defaultTimeoutS): Comma
   );
 }
 
-export function withWaitTimeout(command: Command, description: string): Command {
+export function withWaitTimeout(command: Command, description: string, defaultS = 3_600): Command {
   return command.addOption(
     new Option('--wait-timeout <seconds>', description)
-      .default(3_600_000, '3600')
+      .default(defaultS * 1000, String(defaultS))
       .argParser((text) => 1000 * parseInteger('--wait-timeout', text, 1, 86_400)),
   );
 }

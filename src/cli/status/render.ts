@@ -16,12 +16,15 @@ import { drbdLines } from '../drbd/render.js';
 import { fenceLine, hasFenceDevice } from '../fence-devices/render.js';
 import { seconds } from '../kit/format.js';
 import { type Paint, printable, type Tone } from '../kit/output.js';
+import { needLines, rebootLines } from '../rolling-reboot/render.js';
 import { renderUnseen, shownUnseen } from './incidents.js';
 
 export function renderStatus(report: StatusReport, paint: Paint, verbose: boolean): readonly string[] {
   return [
     ...shownWarnings(report).map((warning) => warningLine(warning, paint)),
     ...missingLines(report, paint),
+    ...rebootLines(report),
+    ...needLines(report),
     ...renderUnseen(report, paint),
     ...mutedLine(report, paint),
     ...detailLines(report, paint, verbose),

@@ -33,7 +33,11 @@ function noteOnNode(node: NodeStatus, report: StatusReport, paint: Paint): strin
   const isSafe = condition === 'maintenance' && maySwitchOff(report, name).maySwitchOff;
   const isDown = conditions[condition].bearing === 'bad' || condition === 'offline';
   return [
-    node.maintenance && (isDown ? 'in maintenance' : isSafe ? paint('good', 'safe to reboot') : 'do not reboot yet'),
+    report.rollingReboot?.node === name && 'its turn in the rolling reboot',
+    node.maintenance &&
+      report.rollingReboot?.node !== name &&
+      (isDown ? 'in maintenance' : isSafe ? paint('good', 'safe to reboot') : 'do not reboot yet'),
+    node.needsReboot !== undefined && 'needs a reboot',
     power !== null && `being powered ${power}`,
     !isDown && meaningOf(protection).kind === 'unprotected' && paint('bad', 'unprotected'),
     report.versions.leftOut.includes(name) && paint('bad', 'excluded until it is upgraded'),

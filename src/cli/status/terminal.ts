@@ -12,6 +12,7 @@ import { clusterVerdict } from '../../status/verdicts/cluster.js';
 import { drbdLines } from '../drbd/render.js';
 import { widthOf } from '../kit/format.js';
 import { type Paint, printable } from '../kit/output.js';
+import { rebootLines } from '../rolling-reboot/render.js';
 import { renderUnseen } from './incidents.js';
 import { problemBlocks, titleLine } from './problems.js';
 import { mutedLine } from './render.js';
@@ -34,7 +35,11 @@ export function renderOnTerminal(report: StatusReport, paint: Paint, screen: Scr
   // Debian's sample configuration makes a cluster of one, with a name that the host does not have.
   if (problems.some(({ codes }) => codes.includes('no-cluster')) && services.length === 0) return spaced(blocks);
   const verdict = [verdictLine(report, paint)];
-  const news = [...renderUnseen({ incidents: otherIncidents(report) }, paint), ...mutedLine(report, paint)];
+  const news = [
+    ...rebootLines(report),
+    ...renderUnseen({ incidents: otherIncidents(report) }, paint),
+    ...mutedLine(report, paint),
+  ];
   const [nodes, resources] = [nodeTable(report, paint), resourceLines(report, paint)];
   const whole = spaced([verdict, ...blocks, news, nodes, resources]);
   // The prompt takes a row.

@@ -1,0 +1,146 @@
+/** `holdfast cluster reboot`: shows the plan, starts or steers the run, and follows it. The cluster carries it out by itself. */
+
+import { HoldfastError } from '../../core/errors.js';
+import type { Preview } from '../../core/explain/preview.js';
+import type { RollingRebootStatus } from '../../status/rolling-reboot.js';
+import { AgentClient } from '../kit/agent-client.js';
+import { ask, printAnswer, printLines } from '../kit/answers.js';
+import { type ChangeOptions, change, made } from '../kit/changes.js';
+import { type ExitCode, exitCodes, paintFor, printable, printJson, warn, withProgress } from '../kit/output.js';
+import { polled } from '../kit/polling.js';
+import { canAsk, requireYes } from '../kit/question.js';
+import type { Verb } from './commands.js';
+import { openLines, progressLine, renderPlan, renderRun } from './render.js';
+
+const path = '/v1/cluster/reboot';
+const following = "'holdfast cluster reboot --status --wait' follows it, on any node";
+
+export async function start(body: object, isConfirmed: boolean, options: ChangeOptions): Promise<ExitCode> {
+  const { json, dryRun, socket, timeoutMs } = options;
+  if (!dryRun && !isConfirmed && !canAsk()) {
+    const cause = 'nothing was changed, because there is no terminal to confirm on';
+    throw new HoldfastError('HF_ARGUMENT', `${cause}: see the plan with --dry-run, and start it with --yes`);
+  }
+  const preview = await withProgress('the plan', new AgentClient(socket).preview(path, body, timeoutMs));
+  if (dryRun) {
+    await printAnswer(preview, json, () => [
+      ...planLines(preview),
+      paintFor()('faint', 'nothing was changed (dry run)'),
+    ]);
+    return exitCodes.done;
+  }
+  if (!json) await printLines(planLines(preview));
+  if (!isConfirmed && !preview.unchanged) await requireYes('Start the rolling reboot?');
+  const done = (): string => `the rolling reboot has started: ${following}`;
+  const answer = await made({ path: `${path}?preview=${preview.digest}`, body, done }, options);
+  const waitMs = answer.unchanged ? undefined : options.waitMs;
+  if (json && waitMs === undefined) await printJson({ ...answer, plan: preview.rollingReboot });
+  if (!json && !answer.unchanged)
+    await printLines(['', waitMs ? 'the rolling reboot has started: Ctrl-C ends only the wait' : done()]);
+  return waitMs === undefined ? exitCodes.done : follow({ ...options, waitMs }, answer.index);
+}
+
+function planLines(preview: Preview): string[] {
+  return preview.rollingReboot === undefined ? [] : renderPlan(preview, preview.rollingReboot, paintFor());
+}
+
+const outcomes: Readonly<Record<Exclude<Verb, 'status'>, readonly [done: string, unchanged: string]>> = {
+  pause: [
+    "the rolling reboot is paused: 'holdfast cluster reboot --resume' continues it",
+    'the rolling reboot is already paused',
+  ],
+  resume: ['the rolling reboot continues', 'the rolling reboot is not paused'],
+  cancel: ['the rolling reboot is cancelled', 'no rolling reboot is in progress'],
+};
+
+export async function steer(verb: Verb, skip: boolean, options: ChangeOptions): Promise<ExitCode> {
+  const { waitMs, json, dryRun } = options;
+  if (verb === 'status') return waitMs === undefined ? showRun(options) : follow({ ...options, waitMs });
+  const [done, unchanged] = outcomes[verb];
+  const wanted = {
+    path: `${path}/${verb}`,
+    body: verb === 'resume' ? { skip } : {},
+    done: () => done,
+    unchanged: () => `${unchanged}: nothing was changed`,
+  };
+  // A pause takes effect with its commit.
+  if (waitMs === undefined || dryRun || verb === 'pause') return change(wanted, options);
+  const { warnings } = await made(wanted, options);
+  if (!json) for (const warning of warnings) warn(warning);
+  return follow({ ...options, waitMs }, undefined, verb === 'cancel' ? 'cancelled' : 'done');
+}
+
+const neverRun = 'this cluster has had no rolling reboot';
+
+async function showRun({ socket, json }: ChangeOptions): Promise<ExitCode> {
+  const answer = await ask(socket, path);
+  const { rollingReboot: run } = answer;
+  await printAnswer(answer, json, () => (run === null ? [neverRun] : renderRun(run, paintFor())));
+  return exitCodes.done;
+}
+
+/** What the run waits for is printed only once it has lasted this long. Most waits are over within seconds. */
+const lastingMs = 3_000;
+
+/**
+ * Prints the progress until the run has ended or paused.
+ * @param id that of the run; undefined for whichever is in progress
+ */
+async function follow(
+  options: ChangeOptions & { readonly waitMs: number },
+  id?: number,
+  goal: RollingRebootStatus['phase'] = 'done',
+): Promise<ExitCode> {
+  const client = new AgentClient(options.socket);
+  const { local } = await client.get('/v1/status');
+  const progress = new Progress(local.name);
+  const read = async () => (await client.get(path)).rollingReboot ?? false;
+  const { last: run, isInterrupted } = await polled(options, read, async (now) => {
+    if (now === false || now.id !== (id ?? now.id) || isOver(now)) return true;
+    if (!options.json) await printLines(progress.news(now));
+    return false;
+  });
+  if (run === false) throw new HoldfastError('HF_NOT_FOUND', `${neverRun}: there is nothing to wait for`);
+  if (run.id !== (id ?? run.id))
+    throw new HoldfastError('HF_OUTCOME_UNKNOWN', `the run has ended, and another has begun since: ${following}`);
+  const hasEnded = isOver(run);
+  const isComplete = hasEnded && run.phase === goal && run.cleanups.every(({ problem }) => problem === null);
+  const lines = hasEnded
+    ? [progressLine(run), ...openLines(run, paintFor())]
+    : [`the wait has ended, but not the run: ${following}`];
+  await printAnswer({ rollingReboot: run, isComplete }, options.json, () => lines);
+  if (hasEnded) return isComplete ? exitCodes.done : exitCodes.failed;
+  return isInterrupted ? exitCodes.interrupted : exitCodes.outcomeUnknown;
+}
+
+function isOver({ phase, pause, cleanups }: RollingRebootStatus): boolean {
+  if (phase !== 'done' && phase !== 'cancelled') return pause !== null;
+  return cleanups.every(({ isOnline, problem }) => !isOnline || problem !== null);
+}
+
+class Progress {
+  readonly #localName: string | null;
+  #summary = '';
+  #wait = { text: '', sinceMs: 0, isPrinted: false };
+
+  constructor(localName: string | null) {
+    this.#localName = localName;
+  }
+
+  news({ summary, waitsFor, phase, node }: RollingRebootStatus): string[] {
+    const isEnding = phase === 'done' || phase === 'cancelled';
+    const text = isEnding ? 'the nodes are running their after-run hooks' : (waitsFor ?? '');
+    if (text !== this.#wait.text) this.#wait = { text, sinceMs: performance.now(), isPrinted: text === '' };
+    if (summary !== this.#summary && !isEnding) {
+      this.#summary = summary;
+      const isLocal = phase === 'preparing' && node === this.#localName;
+      return [
+        printable(summary),
+        ...(isLocal ? [`  the reboot of this node ends this command, but not the run: ${following}`] : []),
+      ];
+    }
+    if (this.#wait.isPrinted || performance.now() - this.#wait.sinceMs < lastingMs) return [];
+    this.#wait.isPrinted = true;
+    return [printable(`  ${text}`)];
+  }
+}
