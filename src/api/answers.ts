@@ -43,7 +43,7 @@ import type {
   StatusReport,
   TimingReport,
 } from '../status/report.js';
-import type { RollingRebootStatus } from '../status/rolling-reboot.js';
+import type { RollingRebootStatus } from '../status/rolling-reboot/report.js';
 import type { Task } from '../status/tasks.js';
 
 /** The answers to GET. */

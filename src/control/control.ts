@@ -23,7 +23,7 @@ import type {
   StatusSummary,
   TimingReport,
 } from '../status/report.js';
-import type { RollingRebootStatus } from '../status/rolling-reboot.js';
+import type { RollingRebootStatus } from '../status/rolling-reboot/report.js';
 import type { Task } from '../status/tasks.js';
 import type { ClusterChanges } from './changes/cluster-changes.js';
 import type { ForcedQuorumPlan } from './changes/forced-quorum.js';

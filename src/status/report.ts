@@ -20,7 +20,7 @@ import type { KeeperState, Protection, SecondaryWatchdog } from '../ports/watchd
 import type { DrbdStatus } from './drbd.js';
 import type { EventCounts } from './event-counts.js';
 import type { ClusterProblem } from './problems/cluster-problem.js';
-import type { RollingRebootStatus } from './rolling-reboot.js';
+import type { RollingRebootStatus } from './rolling-reboot/report.js';
 import type { Activity, Condition } from './states.js';
 
 export interface NodeStatus {

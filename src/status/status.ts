@@ -58,7 +58,8 @@ import type {
   WatchdogStatus,
 } from './report.js';
 import { hasRebooted } from './resource-faults.js';
-import { isOpen, rollingRebootStatus } from './rolling-reboot.js';
+import { rollingRebootStatus } from './rolling-reboot/describe.js';
+import { isOpen } from './rolling-reboot/report.js';
 import { storeProblemOf, storeState } from './store.js';
 import { versionStatus } from './upgrade.js';
 import { survivedStall } from './vm-nodes.js';

@@ -3,6 +3,7 @@
 import { type Command, Option } from 'commander';
 import { HoldfastError } from '../../core/errors.js';
 import { changeOptions, changing, type Finish, maxTimeoutS, withWaitTimeout } from '../kit/command-line.js';
+import type { Verb } from './reboot.js';
 
 interface Flags {
   readonly ifNeeded?: boolean;
@@ -13,13 +14,12 @@ interface Flags {
 }
 
 /** What the command does instead of starting a run. */
-const verbs = {
+const verbs: Readonly<Record<Verb, string>> = {
   status: 'show the progress of the run, or how the last one ended',
   pause: 'begin no further step until --resume',
   resume: 'continue a paused run',
   cancel: 'end the run, and reboot no further node',
-} as const;
-export type Verb = keyof typeof verbs;
+};
 const verbNames = Object.keys(verbs).filter((name): name is Verb => name in verbs);
 
 const startOptions = ['ifNeeded', 'allowRestart', 'stopUnmanaged'];

@@ -2,15 +2,16 @@
 
 import { HoldfastError } from '../../core/errors.js';
 import type { Preview } from '../../core/explain/preview.js';
-import type { RollingRebootStatus } from '../../status/rolling-reboot.js';
+import { isInProgress, type RollingRebootStatus } from '../../status/rolling-reboot/report.js';
 import { AgentClient } from '../kit/agent-client.js';
 import { ask, printAnswer, printLines } from '../kit/answers.js';
 import { type ChangeOptions, change, made } from '../kit/changes.js';
 import { type ExitCode, exitCodes, paintFor, printable, printJson, warn, withProgress } from '../kit/output.js';
 import { polled } from '../kit/polling.js';
 import { canAsk, requireYes } from '../kit/question.js';
-import type { Verb } from './commands.js';
 import { openLines, progressLine, renderPlan, renderRun } from './render.js';
+
+export type Verb = 'status' | 'pause' | 'resume' | 'cancel';
 
 const path = '/v1/cluster/reboot';
 const following = "'holdfast cluster reboot --status --wait' follows it, on any node";
@@ -114,7 +115,7 @@ async function follow(
 }
 
 function isOver({ phase, pause, cleanups }: RollingRebootStatus): boolean {
-  if (phase !== 'done' && phase !== 'cancelled') return pause !== null;
+  if (isInProgress({ phase })) return pause !== null;
   return cleanups.every(({ isOnline, problem }) => !isOnline || problem !== null);
 }
 
@@ -128,7 +129,7 @@ class Progress {
   }
 
   news({ summary, waitsFor, phase, node }: RollingRebootStatus): string[] {
-    const isEnding = phase === 'done' || phase === 'cancelled';
+    const isEnding = !isInProgress({ phase });
     const text = isEnding ? 'the nodes are running their after-run hooks' : (waitsFor ?? '');
     if (text !== this.#wait.text) this.#wait = { text, sinceMs: performance.now(), isPrinted: text === '' };
     if (summary !== this.#summary && !isEnding) {

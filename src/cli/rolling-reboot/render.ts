@@ -6,7 +6,7 @@ import { withoutRemedy } from '../../core/problem.js';
 import { capitalized, counted, list } from '../../core/text.js';
 import { moveText } from '../../status/moves.js';
 import type { StatusReport } from '../../status/report.js';
-import { leftInMaintenance, type RollingRebootStatus } from '../../status/rolling-reboot.js';
+import { isInProgress, leftInMaintenance, type RollingRebootStatus } from '../../status/rolling-reboot/report.js';
 import { table } from '../kit/format.js';
 import { type Paint, printable } from '../kit/output.js';
 
@@ -62,7 +62,7 @@ export function progressLine({ summary, waitsFor }: RollingRebootStatus): string
 
 /** For `holdfast status`. A pause, and what a run has left behind, are warnings there. */
 export function rebootLines({ rollingReboot: run }: StatusReport): string[] {
-  const isUnderWay = run !== undefined && run.pause === null && run.phase !== 'done' && run.phase !== 'cancelled';
+  const isUnderWay = run !== undefined && run.pause === null && isInProgress(run);
   return isUnderWay ? [`ROLLING REBOOT: ${progressLine(run)}`] : [];
 }
 

@@ -16,7 +16,7 @@ import { type ClusterState, type Command, limits, type NodeRecord } from '../../
 import { activeReboot, currentNodeId, type RebootRequest } from '../../core/state/rolling-reboot.js';
 import { mayRun } from '../../core/state/service-states.js';
 import { counted, list, plural } from '../../core/text.js';
-import { leftInMaintenance } from '../../status/rolling-reboot.js';
+import { leftInMaintenance } from '../../status/rolling-reboot/report.js';
 import { managerInputOf } from '../controlled-agent.js';
 import { boolean, node, sid } from '../fields.js';
 import { serviceNamed } from '../known-names.js';

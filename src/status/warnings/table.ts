@@ -25,7 +25,7 @@ import { lossWarnings } from '../losses.js';
 import { brokenLinkWarnings, migrationNetworkWarnings } from '../migration-network.js';
 import { observingWarning, proxmoxWarnings } from '../proxmox.js';
 import { bugWarnings, leadershipWarnings, logConflicts, slowDiskWarnings } from '../replicas.js';
-import * as rollingReboot from '../rolling-reboot.js';
+import * as rollingReboot from '../rolling-reboot/describe.js';
 import { storeProblemOf } from '../store.js';
 import { versionWarnings } from '../upgrade.js';
 import { suspendedWarnings, vmWarning } from '../vm-nodes.js';

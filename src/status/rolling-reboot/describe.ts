@@ -1,43 +1,22 @@
 /** Describes a rolling reboot, for the status, `holdfast cluster reboot`, the page and the warnings. */
 
-import { waitOf } from '../core/manager/rolling-reboot/phases.js';
-import type { Round } from '../core/manager/round.js';
-import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
-import { type Problem, problem, withoutRemedy } from '../core/problem.js';
-import type { NodeReport } from '../core/protocol/messages.js';
-import type { ClusterState } from '../core/state/cluster-state.js';
+import { waitOf } from '../../core/manager/rolling-reboot/phases.js';
+import type { Round } from '../../core/manager/round.js';
+import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
+import { type Problem, problem, withoutRemedy } from '../../core/problem.js';
+import type { NodeReport } from '../../core/protocol/messages.js';
+import type { ClusterState } from '../../core/state/cluster-state.js';
 import {
   type ActivePhase,
   type ActiveReboot,
   activeReboot,
   currentNodeId,
-  type RebootPhase,
   type RollingReboot,
   rebootCommand,
-} from '../core/state/rolling-reboot.js';
-import { counted, list, plural } from '../core/text.js';
-import type { Found } from './warnings/found.js';
-
-export interface RollingRebootStatus {
-  /** The log index of its request. */
-  readonly id: number;
-  /** That of the current node's turn. `refilling` follows the last turn. */
-  readonly phase: RebootPhase;
-  /** The node whose turn it is; null after the last. */
-  readonly node: string | null;
-  /** In the order of their turns. `skipped`: an operator has ended its turn, or has cancelled the run before that was over. */
-  readonly nodes: readonly { readonly name: string; readonly state: 'done' | 'current' | 'pending' | 'skipped' }[];
-  /** One sentence about the phase. */
-  readonly summary: string;
-  /** What the phase waits for, as a clause; null if nothing, or if the run is paused or has ended. */
-  readonly waitsFor: string | null;
-  /** Why it is paused, and how to continue; null if it is not. */
-  readonly pause: (Problem & { readonly by: 'operator' | 'manager' }) | null;
-  /** The nodes whose turn was broken off, and that stay in maintenance until an operator ends that. */
-  readonly leftInMaintenance: readonly string[];
-  /** The nodes that have yet to run their after-run hooks. `problem` is their last failure; null if there is none. */
-  readonly cleanups: readonly { readonly node: string; readonly isOnline: boolean; readonly problem: string | null }[];
-}
+} from '../../core/state/rolling-reboot.js';
+import { counted, list, plural } from '../../core/text.js';
+import type { Found } from '../warnings/found.js';
+import { leftInMaintenance, type RollingRebootStatus } from './report.js';
 
 /** Returns that of the run in progress, or else of the last one; null if there never was one. */
 export function rollingRebootStatus(round: Round): RollingRebootStatus | null {
@@ -59,7 +38,9 @@ export function rollingRebootStatus(round: Round): RollingRebootStatus | null {
     nodes,
     summary: active === undefined ? outcomeOf(run, nodes) : progressOf(state, active),
     waitsFor: wait && withoutRemedy(wait.problem),
-    pause: active?.pause ? { ...pauseOf(state, active), by: active.pause.by } : null,
+    pause: active?.pause
+      ? { ...pauseOf(state, active), by: active.pause.by, fix: reasonOf(active)?.remedy ?? null }
+      : null,
     leftInMaintenance: leftIn(state),
     cleanups: run.cleanupIds.flatMap((nodeId) => {
       const [node, isOnline] = [state.nodes[nodeId], members.has(nodeId)];
@@ -67,15 +48,6 @@ export function rollingRebootStatus(round: Round): RollingRebootStatus | null {
       return { node: node.name, isOnline, problem: cleanupFailure(run, loads.get(nodeId))?.text ?? null };
     }),
   };
-}
-
-/** True if the status has to mention the run. */
-export function isOpen({ phase, leftInMaintenance, cleanups }: RollingRebootStatus): boolean {
-  return (
-    (phase !== 'done' && phase !== 'cancelled') ||
-    leftInMaintenance.length > 0 ||
-    cleanups.some((each) => each.isOnline)
-  );
 }
 
 function nameIn({ nodes }: ClusterState, nodeId: number): string {
@@ -109,9 +81,13 @@ function outcomeOf({ phase }: RollingReboot, nodes: RollingRebootStatus['nodes']
   return `the rolling reboot is complete: ${rebooted} ${plural(done.length || 1, 'has', 'have')} rebooted${except}`;
 }
 
+function reasonOf({ pause }: ActiveReboot): Problem | null {
+  return pause?.by === 'manager' ? pause.problem : null;
+}
+
 function pauseOf(state: ClusterState, run: ActiveReboot): Problem {
   const { resume, cancel } = rebootCommand;
-  const reason = run.pause?.by === 'manager' ? run.pause.problem : null;
+  const reason = reasonOf(run);
   if (reason === null) return problem('an operator has paused the rolling reboot', `run '${resume}', or '${cancel}'`);
   const nodeId = currentNodeId(run);
   const skip = nodeId === null ? '' : `, with --skip to continue without ${nameIn(state, nodeId)}`;
@@ -134,11 +110,6 @@ function cleanupFailure(run: RollingReboot, report: NodeReport | null | undefine
 export function pauseWarning({ log: { committed } }: LocalNode): Found | null {
   const run = activeReboot(committed);
   return run?.pause ? pauseOf(committed, run) : null;
-}
-
-export function leftInMaintenance(node: string): Problem {
-  const cause = `${node} stays in maintenance, because its turn in a rolling reboot was broken off`;
-  return problem(cause, `check it, then run 'holdfast maintenance disable ${node}'`);
 }
 
 export function leftWarnings({ log }: LocalNode): Found[] {
