@@ -26,6 +26,7 @@ export function combined(answers: readonly (Preview | Error)[]): ListPreview {
     unplaced: [...new Map(previews.flatMap(({ unplaced }) => unplaced).map((each) => [each.sid, each])).values()],
     staying: previews.flatMap(({ staying }) => staying),
     warnings: [...new Set(previews.flatMap(({ warnings }) => warnings)), ...(areSeveral ? [checkedAlone] : [])],
+    ...(previews[0]?.rollingReboot && { rollingReboot: previews[0].rollingReboot }),
     refusals: answers.flatMap((answer, at) => {
       const message = refusalOf(answer);
       return message === null ? [] : { at, code: 'HF_CONFLICT', message };

@@ -10,12 +10,14 @@ const name = '[^/]+';
 const reads = `access|status|options|rules|groups|tasks|history|incidents|doctor|resets|resources/${name}(/explanation)?|nodes/${name}/loss`;
 /**
  * Changes that shut down a node, suspend fencing, confirm that a node is off or accept a stale replica are left to the
- * command line, because one wrong click could stop resources, let them run twice, or lose data.
+ * command line, because one wrong click could stop resources, let them run twice, or lose data. A rolling reboot
+ * has a preview, and does none of that.
  */
 const changes = [
   `resources(/${name}(/(remove|enable|disable|retry|stop|restart|migrate|relocate|cancel))?)?`,
   `(rules|groups)(/${name}(/remove)?)?`,
   `nodes/${name}/maintenance`,
+  'cluster/reboot(/(pause|resume|cancel))?',
   'options|preview|changes|incidents/acknowledge|warnings/(un)?mute',
 ].join('|');
 

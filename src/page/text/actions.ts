@@ -50,6 +50,18 @@ function wordsOf({ path, name: own, body }: Mutation, several?: string): Words |
       return body.enabled
         ? ['Start maintenance', `Start the maintenance of ${name}`, `${name} is entering maintenance`]
         : ['End maintenance', `End the maintenance of ${name}`, `${name} is leaving maintenance`];
+    case '/v1/cluster/reboot': {
+      const which = body.nodes.length === 0 ? 'the nodes, one after another' : list(body.nodes);
+      return ['Start rolling reboot', `Reboot ${which}`, 'The rolling reboot has started'];
+    }
+    case '/v1/cluster/reboot/pause':
+      return ['Pause', 'Pause the rolling reboot', 'Paused the rolling reboot'];
+    case '/v1/cluster/reboot/resume':
+      return body.skip
+        ? ['Skip the node', 'Continue the rolling reboot with the next node', 'The rolling reboot continues']
+        : ['Resume', 'Resume the rolling reboot', 'The rolling reboot continues'];
+    case '/v1/cluster/reboot/cancel':
+      return ['Cancel the run', 'Cancel the rolling reboot', 'Cancelled the rolling reboot'];
     case '/v1/groups':
       return ['Add group', `Add the group ${body.name}`, `Added the group ${body.name}`];
     case '/v1/groups/{group}':

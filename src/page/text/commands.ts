@@ -47,6 +47,17 @@ function commandOf({ path, name, body }: Mutation): Command | null {
       return [lastPartOf(path), name, body.node];
     case '/v1/nodes/{node}/maintenance':
       return [`maintenance ${body.enabled ? 'enable' : 'disable'}`, name];
+    case '/v1/cluster/reboot': {
+      const { nodes, ifNeeded, allowRestart, stopUnmanaged } = body;
+      const accepted = flags({ 'allow-restart': allowRestart.length === 0 ? undefined : allowRestart });
+      const switches = [ifNeeded ? '--if-needed' : [], stopUnmanaged ? '--stop-unmanaged' : []].flat();
+      return ['cluster reboot', '', ...nodes, ...switches, ...accepted];
+    }
+    case '/v1/cluster/reboot/pause':
+    case '/v1/cluster/reboot/cancel':
+      return ['cluster reboot', '', `--${lastPartOf(path)}`];
+    case '/v1/cluster/reboot/resume':
+      return ['cluster reboot', '', '--resume', ...(body.skip ? ['--skip'] : [])];
     case '/v1/groups':
     case '/v1/groups/{group}': {
       const { nodes, restricted, nofailback, comment } = body;

@@ -9,6 +9,8 @@ export function isHarmless({ path }: Mutation, preview: Preview): boolean {
   if (refused !== null || warnings.length > 0 || staying.length > 0 || path.endsWith('/remove')) return false;
   // These may have no effect until the next failure.
   if (path === '/v1/options' || path === '/v1/warnings/mute') return false;
+  // Only a pause can be taken back.
+  if (path.startsWith('/v1/cluster/reboot') && path !== '/v1/cluster/reboot/pause') return false;
   // A resource that already had no node is not a consequence of the change.
   if (unplaced.some(({ sid }) => Object.hasOwn(before, sid) || Object.hasOwn(after, sid))) return false;
   if (moves.some(({ how }) => how !== 'start' && how !== 'adopt')) return false;

@@ -12,6 +12,7 @@ import { KeysDialog, useKeys } from './kit/keys.js';
 import { ActionMenu } from './kit/menu.js';
 import { State } from './kit/state.js';
 import { Button, PageSection, Tab, Tabs } from './patternfly.js';
+import { RebootProgress } from './rolling-reboot/progress.js';
 import { hrefs, type TabName, tabs } from './route.js';
 
 interface FrameProps {
@@ -85,6 +86,7 @@ export function Frame({ tab, silence, isSimulated, children }: FrameProps) {
       <PageSection>
         <div id="content" className="stack">
           <Alerts silence={silence} />
+          <RebootProgress />
           {children}
         </div>
       </PageSection>

@@ -37,6 +37,14 @@ export function responseTo(problem: ClusterProblem, status: StatusReport, tools:
       };
       return { actions: [relocate, ...(node.maintenance ? [maintenanceAction(node, propose)] : [])], remedies };
     }
+    case 'reboot-paused':
+      return { actions: [], remedies: [status.rollingReboot?.pause?.fix ?? []].flat() };
+    case 'reboot-left-node':
+      if (propose === null || node === undefined) return { actions: toNode, remedies };
+      return {
+        actions: [...toNode, maintenanceAction(node, propose)],
+        remedies: ['Check the node, then end its maintenance.'],
+      };
     case 'resource-unknown':
     case 'no-failover-target':
     case 'no-failover-memory':

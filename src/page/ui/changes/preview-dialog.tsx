@@ -2,10 +2,9 @@
 
 import type { Mutation } from '../../../control/changes/table.js';
 import { sentenceOn } from '../../../core/explain/blocked.js';
-import type { PreviewedMove } from '../../../core/explain/forecast.js';
 import type { Preview } from '../../../core/explain/preview.js';
 import { counted } from '../../../core/text.js';
-import { moveText, quietChanges } from '../../../status/moves.js';
+import { quietChanges } from '../../../status/moves.js';
 import { optionDifferences } from '../../entered-options.js';
 import { actionWords } from '../../text/actions.js';
 import { commandsOf } from '../../text/commands.js';
@@ -13,9 +12,9 @@ import { useCluster, useTools } from '../context.js';
 import { Busy, Trouble } from '../kit/answer.js';
 import { EquivalentCommand } from '../kit/command.js';
 import { Dialog } from '../kit/dialog.js';
-import { usePages } from '../kit/paging.js';
-import { Rows } from '../kit/table.js';
-import { Alert, Button, Form, Td, Tr } from '../patternfly.js';
+import { Alert, Button, Form } from '../patternfly.js';
+import { Plan } from '../rolling-reboot/plan.js';
+import { Moves } from './moves.js';
 import type { Changes, Question } from './use-changes.js';
 
 export function PreviewDialog({ question, changes }: { question: Question; changes: Changes }) {
@@ -67,7 +66,7 @@ export function PreviewDialog({ question, changes }: { question: Question; chang
 
 function Consequences({ first, preview }: { first: Mutation | undefined; preview: Preview }) {
   const { options } = useCluster().status;
-  const { moves, interrupted = [], unplaced, staying, warnings } = preview;
+  const { moves, interrupted = [], unplaced, staying, warnings, rollingReboot: plan } = preview;
   const stopped = new Set(interrupted);
   const others = moves.filter(({ sid }) => !stopped.has(sid));
   const quiet = [
@@ -100,7 +99,8 @@ function Consequences({ first, preview }: { first: Mutation | undefined; preview
       {stopped.size === 0 && (
         <p>{moves.length === 0 ? 'No resource stops, starts or moves.' : 'No resource is interrupted.'}</p>
       )}
-      {others.length > 0 && <Moves label="Other steps" moves={others} />}
+      {plan !== undefined && <Plan plan={plan} />}
+      {plan === undefined && others.length > 0 && <Moves label="Other steps" moves={others} />}
       {quiet.length > 0 && (
         <ul>
           {quiet.map((text) => (
@@ -108,28 +108,6 @@ function Consequences({ first, preview }: { first: Mutation | undefined; preview
           ))}
         </ul>
       )}
-    </>
-  );
-}
-
-function Moves({ label, moves }: { label: string; moves: readonly PreviewedMove[] }) {
-  const { shown, pager } = usePages(
-    moves.map((move, step) => ({ move, step })),
-    label.toLowerCase(),
-    10,
-  );
-  return (
-    <>
-      <Rows label={label} columns={['Resource', 'What happens', 'Why*']}>
-        {shown.map(({ move, step }) => (
-          <Tr key={step}>
-            <Td className="name">{move.sid}</Td>
-            <Td>{moveText(move)}</Td>
-            <Td className="wide subtle">{move.reason}</Td>
-          </Tr>
-        ))}
-      </Rows>
-      {pager}
     </>
   );
 }

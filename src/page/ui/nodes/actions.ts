@@ -4,6 +4,7 @@ import type { NodeStatus } from '../../../status/report.js';
 import type { Propose } from '../changes/use-changes.js';
 import type { PageTools } from '../context.js';
 import type { Action } from '../kit/menu.js';
+import { rebootAction } from '../rolling-reboot/actions.js';
 import { hrefs } from '../route.js';
 
 export function maintenanceAction(
@@ -23,7 +24,7 @@ export function nodeMenu(
   { propose, connection: { links } }: PageTools,
 ): Action[] {
   return [
-    ...(propose === null ? [] : [maintenanceAction(node, propose)]),
+    ...(propose === null ? [] : [maintenanceAction(node, propose), rebootAction('Reboot', [node.name], propose)]),
     { text: 'What if it fails?', href: hrefs.node(node.name) },
     ...(links === null || node.name === local
       ? []

@@ -1,6 +1,6 @@
 /** The page of one node: what protects it, what happens if it fails, its resources and its resets. */
 
-import { durationText } from '../../../core/text.js';
+import { capitalized, durationText } from '../../../core/text.js';
 import { placeOf } from '../../../status/activity.js';
 import type { NodeStatus } from '../../../status/report.js';
 import { maySwitchOff } from '../../../status/verdicts/power-off.js';
@@ -73,6 +73,7 @@ export function NodePage({ name, silence }: { name: string; silence: Silence | n
             <Facts
               rows={[
                 ['Maintenance', node.maintenance && [answer, ...warnings].map((text) => <p key={text}>{text}</p>)],
+                ['Needs a reboot', node.needsReboot && capitalized(node.needsReboot)],
                 ...details,
               ]}
             />

@@ -12,7 +12,8 @@ import { nodeMenu } from './actions.js';
 
 export function NodeStanding({ node }: { node: NodeStatus }) {
   const { bearing, words } = conditions[node.condition];
-  return <Standing bearing={bearing} words={node.isWitness ? `${words}, witness` : words} />;
+  const notes = [node.isWitness ? 'witness' : [], node.needsReboot === undefined ? [] : 'needs a reboot'].flat();
+  return <Standing bearing={bearing} words={[words, ...notes].join(', ')} />;
 }
 
 /** For a node in maintenance, whether it may be rebooted. For one that is online, what happens if it fails. */
@@ -20,6 +21,8 @@ export function Outlook({ node }: { node: NodeStatus }) {
   const { status } = useCluster();
   // An old "Safe to reboot" could do harm.
   if (useTools().isOld) return null;
+  if (node.maintenance && status.rollingReboot?.node === node.name)
+    return <State tone="plain">Its turn in the rolling reboot</State>;
   if (node.maintenance && conditions[node.condition].bearing === 'passing') {
     const { tone, text } = rebootAdvice(node, status);
     return <State tone={tone}>{text}</State>;

@@ -1,5 +1,6 @@
 /** The table of all nodes. */
 
+import { isInProgress } from '../../../status/rolling-reboot/report.js';
 import { useCluster, useTools } from '../context.js';
 import { NodeLink } from '../kit/links.js';
 import { ActionButton } from '../kit/menu.js';
@@ -7,14 +8,16 @@ import { Section } from '../kit/section.js';
 import { Meter } from '../kit/state.js';
 import { Rows } from '../kit/table.js';
 import { Td, Tr } from '../patternfly.js';
+import { rebootAction } from '../rolling-reboot/actions.js';
 import { maintenanceAction } from './actions.js';
 import { memoryOf, NodeMenu, NodeStanding, Outlook } from './parts.js';
 
 export function NodesTab() {
-  const { nodes } = useCluster().status;
+  const { nodes, rollingReboot: run } = useCluster().status;
   const { propose } = useTools();
+  const reboot = propose && !(run && isInProgress(run)) && rebootAction('Reboot all nodes', [], propose);
   return (
-    <Section title="Nodes">
+    <Section title="Nodes" actions={reboot && <ActionButton action={reboot} isSmall />}>
       <Rows label="Nodes" columns={['Name', 'State', 'Resources*', 'Memory*', 'Outlook', '']}>
         {nodes.map((node) => {
           const { name } = node;
