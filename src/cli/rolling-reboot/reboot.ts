@@ -8,6 +8,7 @@ import { ask, printAnswer, printLines } from '../kit/answers.js';
 import { type ChangeOptions, change, made } from '../kit/changes.js';
 import { type ExitCode, exitCodes, paintFor, printable, printJson, warn, withProgress } from '../kit/output.js';
 import { polled } from '../kit/polling.js';
+import { renderPreview } from '../kit/preview.js';
 import { canAsk, requireYes } from '../kit/question.js';
 import { openLines, progressLine, renderPlan, renderRun } from './render.js';
 
@@ -17,19 +18,13 @@ const path = '/v1/cluster/reboot';
 const following = "'holdfast cluster reboot --status --wait' follows it, on any node";
 
 export async function start(body: object, isConfirmed: boolean, options: ChangeOptions): Promise<ExitCode> {
-  const { json, dryRun, socket, timeoutMs } = options;
+  const { json, dryRun } = options;
   if (!dryRun && !isConfirmed && !canAsk()) {
     const cause = 'nothing was changed, because there is no terminal to confirm on';
     throw new HoldfastError('HF_ARGUMENT', `${cause}: see the plan with --dry-run, and start it with --yes`);
   }
-  const preview = await withProgress('the plan', new AgentClient(socket).preview(path, body, timeoutMs));
-  if (dryRun) {
-    await printAnswer(preview, json, () => [
-      ...planLines(preview),
-      paintFor()('faint', 'nothing was changed (dry run)'),
-    ]);
-    return exitCodes.done;
-  }
+  const preview = await previewOf(path, body, options);
+  if (dryRun) return showPreview(preview, json);
   if (!json) await printLines(planLines(preview));
   if (!isConfirmed && !preview.unchanged) await requireYes('Start the rolling reboot?');
   const done = (): string => `the rolling reboot has started: ${following}`;
@@ -39,6 +34,17 @@ export async function start(body: object, isConfirmed: boolean, options: ChangeO
   if (!json && !answer.unchanged)
     await printLines(['', waitMs ? 'the rolling reboot has started: Ctrl-C ends only the wait' : done()]);
   return waitMs === undefined ? exitCodes.done : follow({ ...options, waitMs }, answer.index);
+}
+
+function previewOf(route: string, body: object, { socket, timeoutMs }: ChangeOptions): Promise<Preview> {
+  return withProgress('the plan', new AgentClient(socket).preview(route, body, timeoutMs));
+}
+
+async function showPreview(preview: Preview, json: boolean): Promise<ExitCode> {
+  const dry = paintFor()('faint', 'nothing was changed (dry run)');
+  const hasPlan = preview.rollingReboot !== undefined;
+  await printAnswer(preview, json, () => (hasPlan ? [...planLines(preview), dry] : renderPreview(preview, paintFor())));
+  return exitCodes.done;
 }
 
 function planLines(preview: Preview): string[] {
@@ -64,8 +70,9 @@ export async function steer(verb: Verb, skip: boolean, options: ChangeOptions): 
     done: () => done,
     unchanged: () => `${unchanged}: nothing was changed`,
   };
+  if (dryRun) return showPreview(await previewOf(wanted.path, wanted.body, options), json);
   // A pause takes effect with its commit.
-  if (waitMs === undefined || dryRun || verb === 'pause') return change(wanted, options);
+  if (waitMs === undefined || verb === 'pause') return change(wanted, options);
   const { warnings } = await made(wanted, options);
   if (!json) for (const warning of warnings) warn(warning);
   return follow({ ...options, waitMs }, undefined, verb === 'cancel' ? 'cancelled' : 'done');

@@ -13,7 +13,9 @@ import { type Paint, printable } from '../kit/output.js';
 export function renderPlan({ interrupted = [], moves, warnings }: Preview, plan: RebootPlan, paint: Paint): string[] {
   const { turns, refill, omitted } = plan;
   const left = omitted.map(({ node, reason }) => printable(`${node} is left out, because ${reason}.`));
-  if (turns.length === 0) return [...left, 'No node would reboot.'];
+  const cautions = warnings.map((warning) => `${paint('notable', 'WARNING:')} ${printable(warning)}`);
+  if (turns.length + refill.length === 0)
+    return [...left, ...(cautions.length > 0 ? cautions : ['No node would reboot.'])];
   const migrations = moves.filter(({ how }) => how === 'migrate').length;
   const interruptions =
     interrupted.length === 0
@@ -30,7 +32,7 @@ export function renderPlan({ interrupted = [], moves, warnings }: Preview, plan:
     ...left,
     `${counted(turns.length, 'node')} would reboot, with ${counted(migrations, 'live migration')}.`,
     interruptions,
-    ...warnings.map((warning) => `${paint('notable', 'WARNING:')} ${printable(warning)}`),
+    ...cautions,
   ];
 }
 

@@ -1,10 +1,10 @@
-/** Plans a rolling reboot, and its pause, resumption and cancellation. A run that could not end is refused before it begins. */
+/** Plans the start of a rolling reboot. A run that could not end is refused before it begins. */
 
 import * as z from 'zod';
 import { type Survey, surveyIn } from '../../agent/rolling-reboot/survey.js';
 import { HoldfastError } from '../../core/errors.js';
 import { interruptedBy } from '../../core/explain/forecast.js';
-import { changesOf, noEffect, type Preview, type RebootPlan } from '../../core/explain/preview.js';
+import { changesOf, noEffect, type PlannedTurn, type Preview, type RebootPlan } from '../../core/explain/preview.js';
 import { type PlayedReboot, playReboot, restartsText } from '../../core/explain/rolling-reboot.js';
 import { consequenceOf } from '../../core/log/usable-votes.js';
 import { isWanted, type ManagerInput, movesLive } from '../../core/manager/input.js';
@@ -13,10 +13,9 @@ import { compareText, typeOf } from '../../core/names.js';
 import { prefixed, problem } from '../../core/problem.js';
 import { tryOut } from '../../core/state/apply/apply.js';
 import { type ClusterState, type Command, limits, type NodeRecord } from '../../core/state/cluster-state.js';
-import { activeReboot, currentNodeId, type RebootRequest } from '../../core/state/rolling-reboot.js';
+import { activeReboot, type RebootRequest } from '../../core/state/rolling-reboot.js';
 import { mayRun } from '../../core/state/service-states.js';
 import { counted, list, plural } from '../../core/text.js';
-import { leftInMaintenance } from '../../status/rolling-reboot/report.js';
 import { managerInputOf } from '../controlled-agent.js';
 import { boolean, node, sid } from '../fields.js';
 import { serviceNamed } from '../known-names.js';
@@ -38,7 +37,7 @@ function refusal(cause: string, remedy?: string): HoldfastError {
 }
 
 /** Returns the state after the command. @throws its refusal */
-function stateAfter(state: ClusterState, command: Command): ClusterState {
+export function stateAfter(state: ClusterState, command: Command): ClusterState {
   const { result, after } = tryOut(state, command);
   if (!result.ok) throw new HoldfastError(result.code, result.message);
   return after;
@@ -65,21 +64,24 @@ export async function planRollingReboot(context: RowContext, body: RebootBody): 
   for (const each of nodes) refuseUnready(context, input, each, surveyOf(each), command);
   const played = playReboot(input, command);
   refuseHarm(played, nodes);
-  const turns = played.turns.map(({ nodeId, moves }, at) => {
-    const { need, hooks } = surveyOf(nodes[at]);
-    return {
-      node: nodes[at]?.name ?? '',
-      need,
-      moves,
-      hooks,
-      unmanagedGuests: input.loads.get(nodeId)?.otherGuests ?? 0,
-    };
-  });
+  const turns = plannedTurns(input, played, surveyOf);
   return {
     ...planned('', command, downWarnings(played.forecast.state)),
     preview: previewOf(input.state, played, { turns, refill: played.refill, omitted }),
     alsoAgreed: turns.map(({ node, hooks, unmanagedGuests }, at) => `${at} ${node} ${unmanagedGuests} ${hooks}`),
   };
+}
+
+export function plannedTurns(
+  { state, loads }: ManagerInput,
+  { turns }: PlayedReboot,
+  surveyOf: SurveyOf,
+): PlannedTurn[] {
+  return turns.map(({ nodeId, moves }) => {
+    const record = state.nodes[nodeId];
+    const { need, hooks } = surveyOf(record);
+    return { node: record?.name ?? '', need, moves, hooks, unmanagedGuests: loads.get(nodeId)?.otherGuests ?? 0 };
+  });
 }
 
 /**
@@ -130,8 +132,10 @@ function refuseMissingNodes(input: ManagerInput): void {
   }
 }
 
+type SurveyOf = (record: NodeRecord | undefined) => Survey;
+
 /** Asks all hosts. Unknown is not "needs no reboot", so each of the chosen ones has to answer. */
-async function surveys({ hosts, agent }: RowContext, chosen: readonly NodeRecord[]) {
+export async function surveys({ hosts, agent }: RowContext, chosen: readonly NodeRecord[]): Promise<SurveyOf> {
   const replies = await hosts.askHosts({ kind: 'reboot' });
   agent.refresh?.();
   const silent = replies.filter(
@@ -141,8 +145,7 @@ async function surveys({ hosts, agent }: RowContext, chosen: readonly NodeRecord
     const cause = `${list(silent.map(({ node }) => node))} did not report the hooks and the migration links in time`;
     throw new HoldfastError('HF_BUSY', `${refused}${cause}: see 'holdfast status', and try again`);
   }
-  return (record: NodeRecord | undefined): Survey =>
-    surveyIn(replies.find(({ node }) => node === record?.name)?.sightings ?? []);
+  return (record) => surveyIn(replies.find(({ node }) => node === record?.name)?.sightings ?? []);
 }
 
 function refuseUnready(
@@ -175,13 +178,13 @@ function refuseHarm({ turns }: PlayedReboot, nodes: readonly NodeRecord[]): void
 /** Nobody would type more. */
 const maxNamed = 10;
 
-function previewOf(state: ClusterState, { forecast }: PlayedReboot, plan: RebootPlan): Preview {
+export function previewOf(state: ClusterState, { forecast }: PlayedReboot, plan: RebootPlan): Preview {
   const moves = [...plan.turns.flatMap((turn) => turn.moves), ...plan.refill];
   const interrupted = interruptedBy(moves, state);
   return { ...noEffect, ...changesOf(state, state, forecast), moves, interrupted, rollingReboot: plan };
 }
 
-function downWarnings({ rollingReboot: run, services }: ClusterState): string[] {
+export function downWarnings({ rollingReboot: run, services }: ClusterState): string[] {
   const down = (run?.downSids ?? []).filter((sid) => services[sid] !== undefined && isWanted(services[sid]));
   const them = plural(down.length, 'it', 'them');
   return down.length === 0
@@ -189,41 +192,4 @@ function downWarnings({ rollingReboot: run, services }: ClusterState): string[] 
     : [
         `${list(down)} ${plural(down.length, 'is', 'are')} not running, and the rolling reboot does not wait for ${them}`,
       ];
-}
-
-// ---- a run in progress ----
-
-export function planRebootPause({ state }: RowContext): PlannedChange {
-  const command = { type: 'rolling-reboot-pause' } as const;
-  if (activeReboot(state)?.pause != null) return fulfilled('', command);
-  return planned('', command, stillUnderWay(state, stateAfter(state, command)));
-}
-
-export function planRebootResume({ state }: RowContext, skips: boolean): PlannedChange {
-  const command = { type: 'rolling-reboot-resume', skips } as const;
-  const after = stateAfter(state, command);
-  if (activeReboot(state)?.pause === null) return fulfilled('', command);
-  return planned('', command, [...(skips ? stillUnderWay(state, after) : []), ...downWarnings(after)]);
-}
-
-export function planRebootCancel({ state }: RowContext): PlannedChange {
-  const command = { type: 'rolling-reboot-cancel' } as const;
-  if (activeReboot(state) === undefined) return fulfilled('', command);
-  return planned('', command, stillUnderWay(state, stateAfter(state, command)));
-}
-
-/** Returns what the command cannot call back in the current turn, and the maintenance that it leaves. */
-function stillUnderWay(before: ClusterState, after: ClusterState): string[] {
-  const run = activeReboot(before);
-  const current = run && after.nodes[currentNodeId(run) ?? 0];
-  if (run === undefined || current === undefined) return [];
-  const { name, nodeId, maintenance } = current;
-  const isLeft = after.rollingReboot?.leftIds.includes(nodeId);
-  const isRunning = run.pause === null;
-  return [
-    run.phase === 'evacuating' && maintenance && `${name} stays in maintenance, so its resources keep leaving it`,
-    run.phase === 'preparing' && isRunning && `a hook that has started on ${name} is left to finish`,
-    run.phase === 'rebooting' && isRunning && `${name} may have begun its reboot already`,
-    isLeft && leftInMaintenance(name).text,
-  ].filter((each) => typeof each === 'string');
 }

@@ -37,13 +37,8 @@ import { type PlannedChange, planned, type RowContext } from './planned-change.j
 import { planGroupAdd, planGroupRemove, planGroupSet, planRuleAdd, planRuleRemove, planRuleSet } from './policies.js';
 import { planRemove } from './removal.js';
 import { planAdd, planPauseProbe, planRestart, planSet, planStop } from './resources.js';
-import {
-  planRebootCancel,
-  planRebootPause,
-  planRebootResume,
-  planRollingReboot,
-  rebootBody,
-} from './rolling-reboot.js';
+import { planRollingReboot, rebootBody } from './rolling-reboot.js';
+import { planRebootCancel, planRebootPause, planRebootResume } from './rolling-reboot-steering.js';
 import { refuseUnmanagedGuests } from './unmanaged-guests.js';
 import { planAcceptOlder, refuseUnconfirmedOlder } from './unstored.js';
 import { planFinishUpgrade } from './upgrade.js';

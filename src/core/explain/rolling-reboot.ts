@@ -45,9 +45,18 @@ export function playReboot(present: ManagerInput, request: RebootRequest): Playe
   const forecast = new Forecast(present);
   finished(forecast.begin());
   forecast.apply({ ...request, type: 'rolling-reboot-start', acceptedRestarts: 'all' });
+  return playToEnd(forecast, request);
+}
+
+/** Plays the rest of a run that has just been resumed. */
+export function playRest(resumed: ManagerInput, run: RollingReboot): PlayedReboot {
+  return playToEnd(finished(forecastOf(resumed, run)), run);
+}
+
+function playToEnd(forecast: Forecast, request: RebootRequest): PlayedReboot {
   const turns: PlayedTurn[] = [];
-  while (activeReboot(forecast.state)?.phase === 'waiting' && !turns.some(({ obstacle }) => obstacle))
-    turns.push(finished(turnSteps(forecast, request)));
+  const hasTurn = (run = activeReboot(forecast.state)): boolean => run !== undefined && currentNodeId(run) !== null;
+  while (hasTurn() && !turns.some(({ obstacle }) => obstacle)) turns.push(finished(turnSteps(forecast, request)));
   const from = forecast.moves.length;
   if (activeReboot(forecast.state)?.phase === 'refilling') finished(forecast.settle());
   return { forecast, turns, refill: movesSince(forecast, from) };
@@ -55,20 +64,25 @@ export function playReboot(present: ManagerInput, request: RebootRequest): Playe
 
 /** Plays only the turn that is about to begin. It yields like a forecast, because the node's agent does it. */
 export function* playTurn(present: ManagerInput, run: RollingReboot): Generator<undefined, PlayedTurn> {
+  return yield* turnSteps(yield* forecastOf(present, run), run);
+}
+
+function* forecastOf(present: ManagerInput, run: RollingReboot): Generator<undefined, Forecast> {
   const forecast = new Forecast(present);
   forecast.state.rollingReboot = { ...run, acceptedRestarts: 'all' };
   yield* forecast.begin();
-  return yield* turnSteps(forecast, run);
+  return forecast;
 }
 
 function* turnSteps(forecast: Forecast, request: RebootRequest): Generator<undefined, PlayedTurn> {
   const { state } = forecast;
   const run = activeReboot(state);
   const nodeId = (run && currentNodeId(run)) ?? 0;
-  yield* forecast.settle();
+  const hasBegun = run?.phase !== 'waiting';
+  if (!hasBegun) yield* forecast.settle();
   const from = forecast.moves.length;
   const wereRunning = Object.values(state.services).flatMap(({ sid, running }) => (running ? sid : []));
-  completePhase(forecast);
+  if (!hasBegun) completePhase(forecast);
   yield* forecast.settle();
   const obstacle = obstacleOf(new Round(forecast.input()), nodeId, wereRunning);
   while (obstacle === null && activeReboot(state)?.position === run?.position) completePhase(forecast);

@@ -51,8 +51,12 @@ function wordsOf({ path, name: own, body }: Mutation, several?: string): Words |
         ? ['Start maintenance', `Start the maintenance of ${name}`, `${name} is entering maintenance`]
         : ['End maintenance', `End the maintenance of ${name}`, `${name} is leaving maintenance`];
     case '/v1/cluster/reboot': {
-      const which = body.nodes.length === 0 ? 'the nodes, one after another' : list(body.nodes);
-      return ['Start rolling reboot', `Reboot ${which}`, 'The rolling reboot has started'];
+      const all = body.ifNeeded ? 'the nodes that need it' : 'all nodes';
+      return [
+        'Start rolling reboot',
+        `Reboot ${body.nodes.length === 0 ? all : list(body.nodes)}`,
+        'The rolling reboot has started',
+      ];
     }
     case '/v1/cluster/reboot/pause':
       return ['Pause', 'Pause the rolling reboot', 'Paused the rolling reboot'];

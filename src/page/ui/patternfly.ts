@@ -23,6 +23,7 @@ export * from '@patternfly/react-core/dist/esm/components/Modal/index.js';
 export * from '@patternfly/react-core/dist/esm/components/Page/index.js';
 export * from '@patternfly/react-core/dist/esm/components/Pagination/index.js';
 export * from '@patternfly/react-core/dist/esm/components/Progress/index.js';
+export * from '@patternfly/react-core/dist/esm/components/ProgressStepper/index.js';
 export * from '@patternfly/react-core/dist/esm/components/SearchInput/index.js';
 export * from '@patternfly/react-core/dist/esm/components/Spinner/index.js';
 export * from '@patternfly/react-core/dist/esm/components/Switch/index.js';

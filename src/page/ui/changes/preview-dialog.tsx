@@ -3,7 +3,7 @@
 import type { Mutation } from '../../../control/changes/table.js';
 import { sentenceOn } from '../../../core/explain/blocked.js';
 import type { Preview } from '../../../core/explain/preview.js';
-import { counted } from '../../../core/text.js';
+import { counted, list, plural } from '../../../core/text.js';
 import { quietChanges } from '../../../status/moves.js';
 import { optionDifferences } from '../../entered-options.js';
 import { actionWords } from '../../text/actions.js';
@@ -87,7 +87,11 @@ function Consequences({ first, preview }: { first: Mutation | undefined; preview
           component="h2"
           title={`${counted(stopped.size, 'resource')} will be interrupted`}
         >
-          <Moves label="Interruptions" moves={moves.filter(({ sid }) => stopped.has(sid))} />
+          {plan === undefined ? (
+            <Moves label="Interruptions" moves={moves.filter(({ sid }) => stopped.has(sid))} />
+          ) : (
+            `${list(interrupted)} cannot migrate live, and ${plural(stopped.size, 'restarts', 'restart')} on another node.`
+          )}
         </Alert>
       )}
       <Notice
@@ -96,7 +100,7 @@ function Consequences({ first, preview }: { first: Mutation | undefined; preview
         lines={staying.map((each) => sentenceOn(each, each.node).text)}
       />
       <Notice variant="warning" title={counted(warnings.length, 'warning')} lines={warnings} />
-      {stopped.size === 0 && (
+      {stopped.size === 0 && plan?.turns.length !== 0 && (
         <p>{moves.length === 0 ? 'No resource stops, starts or moves.' : 'No resource is interrupted.'}</p>
       )}
       {plan !== undefined && <Plan plan={plan} />}

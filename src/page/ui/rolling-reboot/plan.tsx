@@ -1,37 +1,29 @@
 /** The plan of a rolling reboot in its preview: each node in turn, with its moves. */
 
-import type { RebootPlan } from '../../../core/explain/preview.js';
-import { counted } from '../../../core/text.js';
-import { Moves } from '../changes/moves.js';
+import { type ReactNode, useState } from 'react';
+import type { PreviewedMove } from '../../../core/explain/forecast.js';
+import type { PlannedTurn, RebootPlan } from '../../../core/explain/preview.js';
+import { capitalized, counted } from '../../../core/text.js';
 import { State } from '../kit/state.js';
-import { ExpandableSection } from '../patternfly.js';
+import { Rows } from '../kit/table.js';
+import { Button, Td, Tr } from '../patternfly.js';
 
 export function Plan({ plan: { turns, refill, omitted } }: { plan: RebootPlan }) {
   return (
     <>
-      {turns.length === 0 && <p>No node reboots.</p>}
-      <ol className="stack tight" aria-label="Order of the nodes">
-        {turns.map(({ node, need, moves, hooks, unmanagedGuests }, at) => (
-          <li key={node}>
-            <ExpandableSection toggleText={`${at + 1}. ${node}: ${counted(moves.length, 'move')}`} isIndented>
-              {need !== null && <p>It needs a reboot, because {need}.</p>}
-              {moves.length === 0 ? (
-                <p>It has no resources to move.</p>
-              ) : (
-                <Moves label={`Moves for ${node}`} moves={moves} />
-              )}
-            </ExpandableSection>
-            {hooks.length > 0 && <p className="subtle">Before its reboot, it runs: {hooks.join(', ')}</p>}
-            {unmanagedGuests > 0 && (
-              <State tone="notable">{counted(unmanagedGuests, 'unmanaged guest')} will go down with it.</State>
-            )}
-          </li>
-        ))}
-      </ol>
-      {refill.length > 0 && (
-        <ExpandableSection toggleText={`At the end, to refill the nodes: ${counted(refill.length, 'move')}`} isIndented>
-          <Moves label="Moves at the end" moves={refill} />
-        </ExpandableSection>
+      {turns.length + refill.length > 0 && (
+        <Rows label="Plan" columns={['Order', 'Migrated live', 'Restarted']}>
+          {turns.map((turn, at) => (
+            <Step key={turn.node} title={`${at + 1}. ${turn.node}`} moves={turn.moves}>
+              <Notes turn={turn} />
+            </Step>
+          ))}
+          {refill.length > 0 && (
+            <Step title="At the end" moves={refill}>
+              <div className="subtle">The nodes get their share back</div>
+            </Step>
+          )}
+        </Rows>
       )}
       {omitted.map(({ node, reason }) => (
         <p key={node} className="subtle">
@@ -39,5 +31,52 @@ export function Plan({ plan: { turns, refill, omitted } }: { plan: RebootPlan })
         </p>
       ))}
     </>
+  );
+}
+
+function Notes({ turn: { need, hooks, unmanagedGuests } }: { turn: PlannedTurn }) {
+  return (
+    <>
+      {need !== null && <div className="subtle">{capitalized(need)}</div>}
+      {hooks.length > 0 && <div className="subtle">Runs {hooks.join(', ')}</div>}
+      {unmanagedGuests > 0 && <State tone="notable">Stops {counted(unmanagedGuests, 'unmanaged guest')}</State>}
+    </>
+  );
+}
+
+function Step({ title, moves, children }: { title: string; moves: readonly PreviewedMove[]; children: ReactNode }) {
+  const isLive = ({ how }: PreviewedMove): boolean => how === 'migrate';
+  return (
+    <Tr>
+      <Td>
+        <strong>{title}</strong>
+        {children}
+      </Td>
+      <MoveCell moves={moves.filter(isLive)} />
+      <MoveCell moves={moves.filter((move) => !isLive(move))} />
+    </Tr>
+  );
+}
+
+/** A node may have hundreds of resources. */
+const foldedMoves = 6;
+
+function MoveCell({ moves }: { moves: readonly PreviewedMove[] }) {
+  const [isUnfolded, setUnfolded] = useState(false);
+  const shown = moves.slice(0, isUnfolded ? undefined : foldedMoves).map((move, step) => ({ move, step }));
+  return (
+    <Td>
+      {shown.map(({ move: { sid, to, how }, step }) => (
+        <div key={step}>
+          {sid}{' '}
+          <span className="subtle">{how === 'stop' ? 'stops' : `${how === 'start' ? 'starts on' : 'to'} ${to}`}</span>
+        </div>
+      ))}
+      {shown.length < moves.length && (
+        <Button variant="link" isInline onClick={() => setUnfolded(true)}>
+          Show {moves.length - shown.length} more
+        </Button>
+      )}
+    </Td>
   );
 }

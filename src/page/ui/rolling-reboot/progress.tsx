@@ -1,28 +1,27 @@
 /** The rolling reboot in progress. It stands above every tab, because it moves resources by itself. */
 
 import { capitalized } from '../../../core/text.js';
-import { isInProgress } from '../../../status/rolling-reboot/report.js';
+import { isInProgress, type RollingRebootStatus } from '../../../status/rolling-reboot/report.js';
 import { useCluster, useTools } from '../context.js';
 import { NodeLink } from '../kit/links.js';
 import { ActionButton } from '../kit/menu.js';
 import { Section } from '../kit/section.js';
-import { Meter, State } from '../kit/state.js';
-import { CardBody } from '../patternfly.js';
+import { State } from '../kit/state.js';
+import { CardBody, ProgressStep, ProgressStepper } from '../patternfly.js';
 import { steeringOf } from './actions.js';
 
 const looks = {
-  done: ['good', 'done'],
-  current: ['plain', 'its turn'],
-  pending: ['off', 'to do'],
-  skipped: ['notable', 'skipped'],
+  done: ['good', 'is done'],
+  current: ['plain', 'has its turn'],
+  pending: ['off', 'is waiting'],
+  skipped: ['notable', 'was skipped'],
 } as const;
 
 export function RebootProgress() {
   const { rollingReboot: run } = useCluster().status;
   const { propose, isOld } = useTools();
   if (run === undefined || !isInProgress(run)) return null;
-  const { summary, waitsFor, nodes } = run;
-  const over = nodes.filter(({ state }) => state === 'done' || state === 'skipped').length;
+  const { summary, waitsFor, nodes, pause } = run;
   const actions = propose && (
     <div className="row">
       {steeringOf(run, propose).map((action) => (
@@ -30,15 +29,18 @@ export function RebootProgress() {
       ))}
     </div>
   );
+  // The summary of a run that is under way begins with the name of a node.
+  const sentence = pause === null && run.node !== null ? summary : capitalized(summary);
   return (
     <Section title="Rolling reboot" actions={actions}>
-      <CardBody className="stack tight">
+      <CardBody className="stack">
         <p>
           {isOld && 'Last known: '}
-          {run.pause === null ? summary : capitalized(summary)}
-          {waitsFor !== null && <span className="subtle">: {waitsFor}</span>}.
+          {sentence}
+          {waitsFor !== null && `: ${waitsFor}`}.{' '}
+          {pause === null && <span className="subtle">The run continues if you close this page.</span>}
         </p>
-        <Meter label="Nodes whose turn is over" share={over / nodes.length} />
+        {run.node !== null && <Turn run={run} />}
         <ol className="row" aria-label="Order of the nodes">
           {nodes.map(({ name, state }) => (
             <li key={name}>
@@ -50,5 +52,30 @@ export function RebootProgress() {
         </ol>
       </CardBody>
     </Section>
+  );
+}
+
+const steps = [
+  ['evacuating', 'Evacuate'],
+  ['preparing', 'Prepare'],
+  ['rebooting', 'Reboot'],
+  ['checking', 'Check'],
+] as const;
+
+function Turn({ run: { node, phase, pause } }: { run: RollingRebootStatus }) {
+  const now = steps.findIndex(([each]) => each === phase);
+  return (
+    <ProgressStepper isCenterAligned aria-label={`Turn of ${node}`}>
+      {steps.map(([each, title], at) => {
+        const current = pause === null ? (['info', 'in progress'] as const) : (['warning', 'paused'] as const);
+        const other = at < now ? (['success', 'done'] as const) : (['pending', 'to do'] as const);
+        const [variant, state] = at === now ? current : other;
+        return (
+          <ProgressStep key={each} variant={variant} isCurrent={at === now} aria-label={`${title}: ${state}`}>
+            {title}
+          </ProgressStep>
+        );
+      })}
+    </ProgressStepper>
   );
 }
