@@ -442,6 +442,7 @@ const message: z.ZodType<Message> = z.discriminatedUnion('type', [
     electorate: electorateSchema.nullable(),
     unbrokenEpoch: count,
     confirmedIds: z.array(count).max(maxGroupMembers).exactOptional(),
+    heldMs: count.exactOptional(),
     ...lineage,
     storingIds: z.array(count).max(maxGroupMembers).exactOptional(),
   }),

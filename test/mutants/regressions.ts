@@ -588,4 +588,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || isBeingForced(resource, round)',
     replacement: '',
   },
+  'resumed-beside-lost-store': {
+    title: 'a node that has just resumed does not vouch for its log while the only other one has lost its store',
+    file: 'src/core/log/device-views.ts',
+    code: 'return isRingNew && ',
+    replacement: 'return false && ',
+  },
 };

@@ -19,6 +19,9 @@ import type { Peer } from './membership.js';
 import { heldMs, type QuorumHold, unprovedMs } from './quorum-hold.js';
 import { type Answers, deviceCounts, type Leadership, type Replica, type ViewContext } from './replica.js';
 
+/** A VM that was paused has seen by then that the device has dropped its connection (quorum-hold.ts). */
+const resumeNoticeMs = 10_000;
+
 /**
  * True if the agent cannot store the log, and will not claim that its log is the newest. It is a member, keeps its resources and
  * grants leases, but neither the view nor a commit waits for it.
@@ -98,6 +101,17 @@ function isAhead(answer: DoViewChange | undefined, counting: Answers): boolean {
 }
 
 /**
+ * True if a lost store may have had entries that were committed while these nodes were paused. A node that has just resumed
+ * still believes in its hold, and `deviceWait` gives it no time to learn better if the other node is back. Such a pause
+ * ends with a new ring, so one node that has been in this ring for long enough rules it out.
+ */
+function mayHaveResumed(electorate: Electorate, answers: readonly DoViewChange[], counting: Answers): boolean {
+  const countingIds = counting.map(([nodeId]) => nodeId);
+  const isRingNew = answers.every(({ heldMs: ms = 0 }) => ms < resumeNoticeMs);
+  return isRingNew && answers.some(({ valid }) => !valid) && isDeviceQuorumWithout(electorate, countingIds);
+}
+
+/**
  * Returns why the view may not start yet, as a sentence for the operator, or null if it may.
  * @param counting the agents that have entered the epoch with an intact store. They are a quorum together with the
  * device.
@@ -125,8 +139,11 @@ export function whyNotWithDevice(
   const knownIds = [...new Set(counting.flatMap(([nodeId, { confirmedIds = [] }]) => [nodeId, ...confirmedIds]))];
   // The others noticed their gap before that view began, so there is nothing to wait for.
   if (knowLastView(counting)) return null;
-  if (!isDeviceQuorumWithout(electorate, knownIds) || unbrokenIds.length > 0)
+  if (!isDeviceQuorumWithout(electorate, knownIds) || unbrokenIds.length > 0) {
+    if (mayHaveResumed(electorate, [...answers.values()], counting))
+      return `a store was lost and quorum depends on the quorum device, so it must first be stable for ${resumeNoticeMs} ms`;
     return deviceWait(hold, electorate, answeredIds, unbrokenIds, context);
+  }
   return absent === ''
     ? `the store of ${lost} was lost, and may have been newer than the others: restore a copy as holdfast-maintenance(7) describes, or ${forceQuorum}`
     : `quorum depends on the quorum device, and another node may have a newer log: ${waitingFor(absent)}`;

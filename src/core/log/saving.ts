@@ -141,6 +141,7 @@ export function doViewChange(
   if (!entered && !replica.storing && to !== replica.selfId)
     giveUpHold(replica.hold, Math.max(epoch, record.enteredEpoch));
   const confirmedIds = confirmedIn(replica.hold, record.viewEpoch);
+  const { sinceMs, provedMs } = replica.hold;
   return {
     type: 'do-view-change',
     epoch,
@@ -160,5 +161,6 @@ export function doViewChange(
     electorate: replica.log.electorate,
     unbrokenEpoch: replica.hold.unbrokenEpoch,
     ...(confirmedIds.length > 0 && { confirmedIds }),
+    ...(sinceMs !== null && { heldMs: Math.max(0, Math.floor(provedMs - sinceMs)) }),
   };
 }

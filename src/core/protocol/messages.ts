@@ -629,6 +629,8 @@ export interface DoViewChange extends Versioned, Lineage {
   readonly unbrokenEpoch: number;
   /** The nodes that were still in the view `viewEpoch` after the sender's last gap (`confirmPeer`). Absent if none. */
   readonly confirmedIds?: readonly number[];
+  /** How long the sender has held quorum in its current ring. Absent if it does not, or is an older agent. */
+  readonly heldMs?: number;
 }
 
 /** The new leader asks the node with the newest log for the entries after `afterIndex`. */

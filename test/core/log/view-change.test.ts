@@ -268,8 +268,10 @@ t.test('with a quorum device, a node whose store was lost has to store what is c
   };
   const { replica, epoch } = candidate(now);
   replica.hold.sinceMs = 0;
-  onDoViewChange(replica, 1, answer(epoch, 1, { blank: false, unbrokenEpoch: 2 }), now(20_000), []);
+  onDoViewChange(replica, 1, answer(epoch, 1, { blank: false, unbrokenEpoch: 2, heldMs: 1_000 }), now(20_000), []);
   onDoViewChange(replica, 2, answer(epoch, 1, { valid: false, blank: false }), now(20_000), []);
+  t.equal(replica.leadership?.phase, 'changing', 'in a new ring, node 1 may have yet to notice that it was paused');
+  onDoViewChange(replica, 1, answer(epoch, 1, { blank: false, unbrokenEpoch: 2, heldMs: 20_000 }), now(20_000), []);
   considerView(replica, now(20_000), []);
   t.equal(replica.leadership?.phase, 'starting');
   const index = replica.leadership?.baseIndex ?? 0;
