@@ -594,4 +594,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'return isRingNew && ',
     replacement: 'return false && ',
   },
+  'kept-places-of-worse-packing': {
+    title: 'a failover that waits for probes chooses the same nodes as its forecast when memory is short',
+    file: 'src/core/manager/resources-round.ts',
+    code: ' || (keepsNodes && lacksRoom(other))',
+    replacement: '',
+  },
 };

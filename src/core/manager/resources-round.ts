@@ -37,7 +37,9 @@ export function decideResources(round: Round, agenda: readonly ServiceRecord[]):
     leader.keptPlaces = new Map();
     const other = new Round(input, targets);
     decideInOrder(other, agenda, packing);
-    return isShort(other) ? null : other;
+    // A node that is kept while probes are pending is as good as assigned, and must pass the same test.
+    const keepsNodes = [...leader.keptPlaces.values()].some(({ nodeId }) => nodeId !== null);
+    return isShort(other) || (keepsNodes && lacksRoom(other)) ? null : other;
   };
   for (const packing of packings) {
     const other = again(packing);
