@@ -600,4 +600,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || (keepsNodes && lacksRoom(other))',
     replacement: '',
   },
+  'failback-in-shared-outage': {
+    title: 'a VM does not fail back to a node without a carrier, even if its own node has none either',
+    file: 'src/core/placement/filters.ts',
+    code: "running && query.urgency === 'optional' ? faultOf",
+    replacement: 'false ? faultOf',
+  },
 };

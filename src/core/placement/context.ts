@@ -87,9 +87,9 @@ export interface NodeFault {
   readonly kind: 'storage' | 'network';
   /**
    * `new`: it may be over in a moment. `undated`: the node has heard no beacon since its agent started. `suspected`: the fault
-   * may be at another node.
+   * may be at another node. `common`: it has no carrier, but no other node is known to be better off.
    */
-  readonly phase: 'lasting' | 'new' | 'undated' | 'suspected' | 'past';
+  readonly phase: 'lasting' | 'new' | 'undated' | 'suspected' | 'common' | 'past';
   /** The resources that need it. */
   readonly sids: ReadonlySet<string>;
   /** Follows "its": `storage /srv is not responding`. */

@@ -74,6 +74,7 @@ export const filters = {
   'failed-migration': { scope: 'newcomer', forbidsUpTo: null, test: failedMigration },
   // The other resource would only have to take the node with the milder objection instead.
   'expected-anti-affinity': { scope: 'set', forbidsUpTo: 'optional', test: expectedAntiAffinity },
+  'common-network-fault': { scope: 'newcomer', forbidsUpTo: 'optional', test: commonNetworkFault },
   'past-fault': { scope: 'newcomer', forbidsUpTo: 'optional', test: pastFault },
   unstable: { scope: 'newcomer', forbidsUpTo: 'optional', test: unstable },
 } as const satisfies Record<string, Filter>;
@@ -227,6 +228,16 @@ function fault(kind: NodeFault['kind'], phase: NodeFault['phase']): Filter['test
     if (found === undefined) return null;
     return because(`${node.name} cannot run ${subject(situation, member)}, since its ${found.text}`, found.remedy);
   };
+}
+
+/** Nodes recover from a shared outage one by one, and the resource's own may be the first. Other moves have no better choice. */
+function commonNetworkFault(
+  { query }: Situation,
+  node: PlacementNode,
+  { sid, running }: PlacedResource,
+): Reason | null {
+  const found = running && query.urgency === 'optional' ? faultOf(node, sid, 'common') : undefined;
+  return found === undefined ? null : because(`on ${node.name}, its ${found.text}`, found.remedy);
 }
 
 function pastFault(_: Situation, node: PlacementNode, { sid, running }: PlacedResource): Reason | null {

@@ -122,8 +122,8 @@ function faultsByNode(loads: ReadonlyMap<number, NodeReport>): Map<number, NodeF
     const kind = fault.kind === 'storage' ? 'storage' : 'network';
     // A network that every node has lost must not prevent a start. A start on hung storage would block libvirt.
     const isOwn = kind === 'storage' || better.length > 0;
-    if (!isOwn && !isSingledOut) continue;
-    const phase = isOwn ? phaseOf(fault) : 'suspected';
+    if (!isOwn && !isSingledOut && fault.kind === 'silence') continue;
+    const phase = isOwn ? phaseOf(fault) : isSingledOut ? 'suspected' : 'common';
     note(nodeId, { kind, phase, sids: new Set(fault.sids), ...wordsForLack(fault) });
   }
   for (const { kind, name, nodeId, sids } of recentHealthFaults(loads)) {

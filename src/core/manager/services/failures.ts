@@ -146,7 +146,7 @@ function isCauseGone({ sid, uid, nodeId, drbd }: ServiceRecord, { placement, inp
   const { leader, loads, nowMs } = input;
   const node = placement.node(nodeId);
   if (node === null || node.isUnchecked(sid)) return false;
-  const hasFault = node.faults.some(({ phase, sids }) => phase !== 'past' && sids.has(sid));
+  const hasFault = node.faults.some(({ phase, sids }) => phase !== 'past' && phase !== 'common' && sids.has(sid));
   const isStale = (node.replicaOf?.(sid)?.state ?? 'current') !== 'current';
   const isUnrecorded = drbd === undefined && loads.get(node.nodeId)?.drbd?.some((each) => each.sid === sid) === true;
   const subject = `cause for ${sid}`;
