@@ -70,7 +70,7 @@ export const excuses = {
 
   // Evacuation.
   'stale-move': 'the move was decided in an earlier view, and a committed entry cannot be undone',
-  'no-network-anywhere': 'the VM has no network on its current node either',
+  'no-network-anywhere': 'the VM has no network on its current node either, as far as that node could have reported',
   'mute-switch': 'it takes two nodes that hear each other to prove that a switch port forwards nothing',
   'storage-not-mounted':
     'the storage of a VM cannot be checked on a node before the resource that provides it runs there',

@@ -13,7 +13,7 @@ import { matesOf } from '../eligibility.js';
 import type { Pleas } from '../excuses.js';
 import { Spans } from '../spans.js';
 import type { Verdict } from '../verdict.js';
-import { rulesInForce } from './placement.js';
+import { breachAt, rulesInForce } from './placement.js';
 
 /** Holdfast waits for 30 s, and the nodes report every ten seconds. */
 const [soonestMs, noticedMs, freshMs] = [25_000, 60_000, 15_000];
@@ -25,6 +25,8 @@ const soonestWithoutCarrierMs = 8_000;
 const reportedMs = 30_000;
 /** A node's next report names a new resource among the victims of a known fault. */
 const reportGapMs = 12_000;
+/** holdfast-health(7): a network that is back is detected within 5 s, and reported within 2 s. The last sample may be 2 s old. */
+const recoveryReportedMs = 9_000;
 
 interface Move {
   readonly sid: string;
@@ -118,6 +120,9 @@ export class EvacuationChecker {
     const isChosen = [sid, ...mates].some(
       (each) => (services[each]?.order?.nodeId ?? this.#chosenIds.get(each)) === targetId,
     );
+    // A move that cannot be put off rests on the last reports, in which its own node may still have no network.
+    const seemsLost = (name: string): boolean =>
+      this.#age(this.#lastedMs, nodeId, name) < recoveryReportedMs && this.#mustLeave([sid, ...mates], nodeId);
     for (const name of this.#longLost(sid, targetId)) {
       if (isChosen && isNetwork(name)) continue;
       // What is down anyway loses nothing on a node that may not know yet.
@@ -125,10 +130,18 @@ export class EvacuationChecker {
       this.#violate(`${what}, which has no ${name}`, {
         ...pleas,
         'storage-not-mounted': this.#isProvided(sid, targetId, name),
-        'no-network-anywhere': isNetwork(name) && this.#outages(nodeId).has(name),
+        'no-network-anywhere': isNetwork(name) && (this.#outages(nodeId).has(name) || seemsLost(name)),
         'mute-switch': this.#seemsWell(targetId, name),
       });
     }
+  }
+
+  /** True if the node is in maintenance or going down, or a strict rule bans one of these resources from it. */
+  #mustLeave(sids: readonly string[], nodeId: number): boolean {
+    const { state } = this.#world;
+    if (state.nodes[nodeId]?.maintenance === true || this.#world.node(nodeId).agent?.stopRequest != null) return true;
+    const rules = rulesInForce(state);
+    return sids.some((sid) => breachAt(state, rules, sid, nodeId) !== null);
   }
 
   /** True if the node has watched that storage or network for long enough, and has reported since the resource was added. */
