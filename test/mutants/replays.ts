@@ -101,5 +101,7 @@ export const replays: Readonly<Record<string, string>> = {
   'storage-fault-across-pause': 'a pause does not count towards the time for which a node has known of a fault',
   'restart-on-renamed-node': 'the incident of a restart on a renamed node has its new name',
   'recovery-while-ring-forms': 'the ten seconds that a recovery waits for a dependant may pass while a ring forms',
+  'request-takes-failed-mate':
+    'a requested move takes the whole set along, even a member whose migration has just failed',
   'drain-as-network-returns': 'a drain may take a node without a network until its own node could have reported one',
 };

@@ -59,6 +59,9 @@ export class BackOffChecker {
     const backsOff = isMove && !isRecovery && !members.some((member) => this.#cannotWait(member));
     if (backsOff) this.#check(now);
     if (!backsOff || now.state !== 'migrate') this.#failures.delete(sid);
+    // A set moves in one entry per member, and the first may use up the cause, such as the request.
+    for (const member of isMove && !backsOff ? members : [])
+      if (member.state === 'started' && member.nodeId !== now.targetId) this.#failures.delete(member.sid);
   }
 
   /** True if its move was requested, it is down, its node is going down, or all time for migrations during a drain is over. */
