@@ -103,5 +103,6 @@ export const replays: Readonly<Record<string, string>> = {
   'recovery-while-ring-forms': 'the ten seconds that a recovery waits for a dependant may pass while a ring forms',
   'request-takes-failed-mate':
     'a requested move takes the whole set along, even a member whose migration has just failed',
+  'bystanders-without-a-node': 'a dry run lists the bystanders of a trial if only the change gives them a node',
   'drain-as-network-returns': 'a drain may take a node without a network until its own node could have reported one',
 };

@@ -61,7 +61,7 @@ export async function tryChange(stage: Stage, trial: Trial & { readonly kind: Ch
   await stage.settle(isDelayed && !isDoomed ? limitMs.delayed : usualMs, isDue, () => waiter?.poll());
   if (!stage.isOpen) return;
   // No preview knows that a probe will fail.
-  if (!isDoomed) comparePreview(stage, what, preview, expected);
+  if (!isDoomed) comparePreview(stage, what, preview, before, expected);
   if (!isLeftRunning) waiter?.compare(what, [...new Set([change.subject, ...stage.interrupted])], goal);
 }
 
@@ -117,7 +117,8 @@ function difference(expected: Places, real: Places): string | null {
     : `${sid} runs ${describePlace(real.get(sid))}, and not ${describePlace(expected.get(sid))}`;
 }
 
-function comparePreview(stage: Stage, what: string, { interrupted = [], moves }: Preview, expected: Places): void {
+function comparePreview(stage: Stage, what: string, preview: Preview, before: Places, expected: Places): void {
+  const { interrupted = [], moves } = preview;
   const { verdict } = stage.run;
   const alarm = (text: string): void => verdict.alarm('dry-run-differs', `after the dry run of ${what}, ${text}`);
   verdict.exercised.add('dry-run-differs');
@@ -125,8 +126,11 @@ function comparePreview(stage: Stage, what: string, { interrupted = [], moves }:
   if (wrong !== null) alarm(wrong);
   const [said, real] = [interrupted, stage.interrupted].map((sids) => [...sids].sort().join(' ') || 'nothing');
   if (said !== real) alarm(`${real} was interrupted, and not ${said}`);
-  const stranger = moves.find(({ sid, isPending }) => !isPending && sid === bystanders[1]);
-  if (stranger !== undefined) alarm(`the unrelated ${stranger.sid} was listed`);
+  const [slow = '', waiting] = bystanders;
+  const isListed = moves.some(({ sid, isPending }) => !isPending && sid === waiting);
+  // If no node could take the first bystander, both have been waiting for the change that lets it start.
+  const isEnabled = !before.has(slow) && stage.places().has(slow);
+  if (isListed && !isEnabled) alarm(`the unrelated ${waiting} was listed`);
 }
 
 /** A user who runs the command with `--wait`. */
