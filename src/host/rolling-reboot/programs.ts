@@ -12,7 +12,7 @@ export interface FoundProgram extends HookProgram {
 }
 
 /** Hidden files, notes, and what editors and package managers leave behind. */
-const ignored = /^[.#]|^README|~$|\.(bak|orig|old|disabled|dpkg-[a-z]+|ucf-[a-z]+)$/;
+const ignored = /^[.#]|^README|~$|\.(bak|orig|old|disabled|swp|save(\.\d+)?|dpkg-[a-z]+|ucf-[a-z]+)$/;
 
 /**
  * Returns them in the order of their names.
@@ -57,7 +57,7 @@ async function faultOf(file: string): Promise<Problem | null> {
   if ((status.mode & 0o022) !== 0) return about('can be changed by other users', run('chmod go-w'));
   if ((status.mode & 0o100) === 0) return about('is not executable', run('chmod +x'));
   const { text } = await readPart(file, 'head', 256);
-  // The kernel would report that the interpreter does not exist.
-  const isFromWindows = /^(\ufeff|\ufffd\ufffd|#![^\n]*\r)/.test(text);
+  // The kernel would report that the interpreter does not exist. A binary has a zero byte before any line ends.
+  const isFromWindows = /^(\ufeff|\ufffd\ufffd|[^\n\0]*\r)/.test(text);
   return isFromWindows ? about('has a byte order mark or Windows line endings', run('dos2unix')) : null;
 }
