@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { root } from '../../scripts/labs/command.js';
 import { buildPackage } from '../../scripts/labs/debian-package.js';
+import { hookNames } from '../../src/ports/rolling-reboot.js';
 
 /** Where pve-ha-manager 5.2.0 has its files. A final slash stands for everything below. */
 const ofProxmox = [
@@ -46,6 +47,11 @@ t.test('the package', { timeout, skip: process.getuid?.() !== 0 && 'needs root' 
     for (const name of ['react', 'react-dom', '@patternfly/react-core', '@patternfly/react-table'])
       t.ok(copyright.includes(`==== ${name} `), name);
     t.ok(copyright.includes(readFileSync(join(root, 'src/page/notices.txt'), 'utf8').trim()));
+  });
+
+  await t.test('has the directories of the hooks, and the hook for Ceph', async (t) => {
+    for (const hook of hookNames) t.ok(paths.includes(`/etc/holdfast/${hook}.d/`), hook);
+    t.match(listing, /^-rwxr-xr-x .* \.\/usr\/lib\/holdfast\/src\/package\/ceph-hook$/m);
   });
 
   await t.test('can be installed beside pve-ha-manager', async (t) => {
