@@ -63,24 +63,38 @@ const visitsPerTick = 5_000;
 /** Finds what would keep the turn from ending, before any resource has moved for it. */
 function rehearsal(context: TurnContext): Task {
   const { clock, name } = context;
-  let last = waiting(`${name} is checking whether its resources can leave`);
+  const checking = waiting(`${name} is checking whether its resources can leave`);
+  let last = checking;
   let steps: Generator<undefined, Wait> | null = null;
   let dueMs = 0;
+  /** The bases of the newest rehearsal, and of the one that has given `last`. */
+  let [basis, answered] = ['', ''];
   return () => {
     if (steps === null && clock.bootMs() >= dueMs) {
       dueMs = Number.POSITIVE_INFINITY;
       void context.host.testMigrationLinks().then(() => {
-        steps = obstacleSteps(context);
+        [basis, steps] = [rehearsalBasis(context), obstacleSteps(context)];
       });
     }
     const resources = context.node.cluster?.lrm.resources.size ?? 0;
     for (let visits = 0; steps !== null && visits < visitsPerTick; visits += 1 + resources) {
       const step = steps.next();
       if (!step.done) continue;
-      [last, steps, dueMs] = [step.value, null, clock.bootMs() + rehearsalGapMs];
+      [last, steps, dueMs, answered] = [step.value, null, clock.bootMs() + rehearsalGapMs, basis];
     }
+    // A rehearsal that is in progress keeps `dueMs` at infinity.
+    if (last === null && answered !== rehearsalBasis(context))
+      [last, dueMs] = [checking, dueMs === Number.POSITIVE_INFINITY ? dueMs : 0];
     return last;
   };
+}
+
+/** A yes is void once this changes: a VM that has arrived since may be one that cannot migrate. */
+function rehearsalBasis({ node }: TurnContext): string {
+  const { configurationIndex, services } = node.log.committed;
+  const selfId = node.cluster?.selfId;
+  const own = Object.values(services).filter(({ nodeId, targetId }) => (targetId ?? nodeId) === selfId);
+  return `${configurationIndex} ${own.map(({ sid, state }) => `${sid} ${state}`)}`;
 }
 
 function* obstacleSteps(context: TurnContext): Generator<undefined, Wait> {
@@ -112,14 +126,19 @@ function unmanagedGuests({ name, run }: TurnContext, { nodes }: StatusReport): W
 
 /** A status takes about 25 µs for each resource, so this keeps it to a few per cent of a core. */
 const statusGapPerResourceMs = 1;
+/** An agent that has missed its ticks for this long may have unread messages, such as a cancellation. */
+const stallMs = 2_000;
 
 /** Waits for a yes, and then until every other node has been heard, because the log shows a loss only after seconds. */
 function verdict(context: TurnContext): Task {
   const { clock, name } = context;
   let [last, dueMs] = [waiting(`${name} is being evacuated`), 0];
   let yesSinceMs: number | null = null;
+  let polledMs = clock.bootMs();
   return () => {
     const nowMs = clock.bootMs();
+    if (nowMs - polledMs > stallMs) yesSinceMs = null;
+    polledMs = nowMs;
     // A yes holds only for the moment at which it is given.
     if (nowMs < dueMs && last !== null) return last;
     const status = context.status();

@@ -10,10 +10,12 @@ import type { Round } from '../round.js';
 import { type Wait, waitFor } from './waits.js';
 
 /** Returns null while the node's reports are incomplete. */
-export function baselineOf({ members, loads }: ManagerInput, nodeId: number): Baseline | null {
+export function baselineOf({ members, loads, witnessIds }: ManagerInput, nodeId: number): Baseline | null {
   const [heartbeat, report] = [members.get(nodeId), loads.get(nodeId)];
   if (heartbeat === undefined || report === undefined) return null;
-  if (report.staleSupplies !== undefined || report.supplies?.isLooking) return null;
+  // A witness does not monitor the storage and networks of the resources, so it never finishes looking at them.
+  const isLooking = report.staleSupplies !== undefined || report.supplies?.isLooking;
+  if (isLooking && !witnessIds.includes(nodeId)) return null;
   const unfitSids = [...new Set(report.obstacles.flatMap(({ sid, prevents }) => (prevents ? sid : [])))];
   const parts = workingParts(report).slice(0, limits.workingParts);
   return { canRun: heartbeat.lrm.canRun, protection: heartbeat.protection, parts, unfitSids };

@@ -85,14 +85,15 @@ export function decideRollingReboot(round: Round): Command[] {
   if (wait !== null && waitMs >= patienceMs[wait.kind]) return [halt(run, wait, '')];
   if (wait !== null)
     return phaseMs < limitMs ? [] : [halt(run, wait, `it has waited for ${durationText(limitMs)}, and `)];
-  return round.commands.length > 0 ? [] : [stepOf(round, run)];
+  if (round.commands.length > 0) return [];
+  if (run.phase === 'preparing') sometimes('reboot-granted');
+  return [stepOf(round, run)];
 }
 
 /** Returns the command that completes the phase. */
 export function stepOf({ input }: Pick<Round, 'input'>, run: ActiveReboot): Command {
   const nodeId = currentNodeId(run);
   const baseline = run.phase === 'evacuating' ? baselineOf(input, nodeId ?? 0) : null;
-  if (run.phase === 'preparing') sometimes('reboot-granted');
   return {
     type: 'rolling-reboot-step',
     expectStep: run.step,
