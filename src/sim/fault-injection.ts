@@ -256,6 +256,14 @@ export class FaultInjection {
         node.loads.unmanagedGuests = fault.count;
         node.loads.guestsSinceMs = world.nowMs;
         break;
+      case 'reboot-hook': {
+        const upgrades = fault.how === 'restarts-agent' && { onStart: () => node.endAgent(agentRestartMs) };
+        node.rebootHost.hooks[fault.hook] = { tookMs: fault.tookMs, fails: fault.how === 'fails', ...upgrades };
+        break;
+      }
+      case 'ok-to-stop':
+        if (node.options.hasOkToStop) node.rebootHost.refusal = fault.agrees ? null : 'a replica is recovering';
+        break;
       case 'bmc':
         world.bmcs.behave(node.name, bmcBehaviours[fault.how]);
         break;
@@ -628,6 +636,7 @@ export class FaultInjection {
     }
     node.resetWorks = true;
     node.bugs.clear();
+    node.rebootHost.putRight();
     node.loads.unmanagedGuests = 0;
     node.resume();
     node.continueAgent();

@@ -6,6 +6,7 @@
 import type { ChangePath } from '../control/changes/table.js';
 import type { Mark } from '../core/marks.js';
 import type { Command } from '../core/state/cluster-state.js';
+import type { HookRun } from '../ports/rolling-reboot.js';
 import type { BadMessage } from './world/bad-messages.js';
 import type { PlantedBug, Trap } from './world/bugs.js';
 import type { DiskPlace } from './world/disk-locations.js';
@@ -183,6 +184,16 @@ export type Fault =
       readonly isJob?: true;
       readonly whileMs: number;
     }
+  /** What a hook of a rolling reboot does on the node from now on. An upgrade restarts the agent. */
+  | {
+      readonly kind: 'reboot-hook';
+      readonly node: number;
+      readonly hook: HookRun['hook'];
+      readonly how: 'works' | 'fails' | 'restarts-agent';
+      readonly tookMs: number;
+    }
+  /** What the node's ok-to-stop hook answers, if it has one. */
+  | { readonly kind: 'ok-to-stop'; readonly node: number; readonly agrees: boolean }
   /** A user confirms that a node is off. Happens only if that is true. */
   | { readonly kind: 'confirm-off'; readonly node: number; readonly by: number }
   /** An operator forces quorum on this node, if the unreachable ones are really off. */

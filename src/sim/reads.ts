@@ -89,6 +89,7 @@ function everything(host: SimNode, agent: HostedAgent): unknown[] {
     () => checkSpelling(resourceSettings, control.resources()),
     () => checkSpelling(clusterOptions, [control.options()]),
     () => control.clusterShutdown(),
+    () => control.rollingReboot(),
     () => control.forcedQuorumPlan(),
     () => node.cluster && whyNotSetAside(node.cluster, clock.bootMs()),
     () => checkFingerprint(node.log.committed),

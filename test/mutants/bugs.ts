@@ -3,6 +3,7 @@
 import type { Bug } from './plant.js';
 import { predictionBugs } from './prediction-bugs.js';
 import { resourceBugs } from './resource-bugs.js';
+import { rollingRebootBugs } from './rolling-reboot-bugs.js';
 
 export const bugs: Readonly<Record<string, Bug>> = {
   'found-off-by-node': {
@@ -413,4 +414,5 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   ...resourceBugs,
   ...predictionBugs,
+  ...rollingRebootBugs,
 };

@@ -24,6 +24,24 @@ const wholeWithdrawal: Omit<Regression, 'title'> = {
  * (`npm run mutants`), because a change of timing can make a schedule miss its bug.
  */
 export const regressions: Readonly<Record<string, Regression>> = {
+  'reboot-after-stall': {
+    title: 'an agent that was frozen just before its reboot first reads the cancellation',
+    file: 'src/agent/rolling-reboot/turn.ts',
+    code: 'if (nowMs - polledMs > stallMs) yesSinceMs = null;',
+    replacement: '',
+  },
+  'reboot-stale-rehearsal': {
+    title: 'a VM that arrives just before the turn of its node is not restarted unasked',
+    file: 'src/agent/rolling-reboot/turn.ts',
+    code: 'answered !== rehearsalBasis(context)',
+    replacement: 'answered === null',
+  },
+  'reboot-of-witness': {
+    title: 'a rolling reboot does not wait for a witness to check storage that it never monitors',
+    file: 'src/core/manager/rolling-reboot/fitness.ts',
+    code: 'isLooking && !witnessIds.includes(nodeId)',
+    replacement: 'isLooking',
+  },
   'slow-watchdog-leader': {
     title: 'a leader with a slow watchdog still powers off a lost node',
     file: 'src/core/fencing/budget.ts',

@@ -18,6 +18,7 @@ import {
 import { allRequirementsOf } from '../../core/state/dependencies.js';
 import { currentIdsOf } from '../../core/state/drbd.js';
 import { sameVotes } from '../../core/state/electorate.js';
+import { activeReboot, isHeldForReboot } from '../../core/state/rolling-reboot.js';
 import { mayRun } from '../../core/state/service-states.js';
 import { newestDefinitionOn } from '../../core/state/unstored.js';
 import {
@@ -136,7 +137,8 @@ export class Settling {
     if (state.disarm !== null) commands.push({ type: 'arm' });
     if (isShutDown(state)) commands.push({ type: 'cluster-start', nodeWaitS: 0 });
     for (const { nodeId, maintenance } of Object.values(state.nodes)) {
-      if (maintenance) commands.push({ type: 'node-maintenance', nodeId, enabled: false });
+      if (maintenance && !isHeldForReboot(state, nodeId))
+        commands.push({ type: 'node-maintenance', nodeId, enabled: false });
     }
     for (const sid of this.#world.resources.disks.sids) {
       const { unsharedDisks, removing } = state.services[sid] ?? {};
@@ -243,7 +245,10 @@ function ofNodes(world: World): string[] {
   if (!isFollowed) problems.push('the electorate is not that of corosync.conf');
   if (world.state.disarm !== null) problems.push(`the cluster is ${world.state.disarm.phase}`);
   if (world.state.shutdown !== undefined) problems.push(`the cluster is ${world.state.shutdown.phase}`);
+  const { phase, cleanupIds = [] } = world.state.rollingReboot ?? {};
+  if (activeReboot(world.state) !== undefined) problems.push(`the rolling reboot is still ${phase}`);
   for (const { name, nodeId, bootId, agent } of world.nodes) {
+    if (cleanupIds.includes(nodeId)) problems.push(`${name} still owes its after-run hooks`);
     const record = world.state.nodes[nodeId];
     if (record?.state !== 'online' || record.bootId !== bootId)
       problems.push(`${name} is ${record?.state ?? 'unknown'}`);

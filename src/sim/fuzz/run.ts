@@ -13,11 +13,12 @@ import type { FuzzRule, FuzzViolation, Proof } from '../invariants/verdict.js';
 import { SimIncidents } from '../world/incidents.js';
 import { defaultCapacity } from '../world/load-meter.js';
 import type { SimNode } from '../world/node.js';
-import type { WorldOptions } from '../world/options.js';
+import type { TruthChange, WorldOptions } from '../world/options.js';
 import { World } from '../world/world.js';
 import { recordWithDevices } from './fence-device-faults.js';
 import { Settling } from './liveness.js';
 import type { FuzzPlan } from './plan.js';
+import { RebootOperator } from './rolling-reboot-operator.js';
 import { runTrials } from './trials/trials.js';
 import { Triggers } from './triggers.js';
 
@@ -83,6 +84,7 @@ class FuzzRun {
   readonly #watch: (event: RunEvent) => void;
   readonly #untilMs: number;
   readonly #marks = new Set<Mark>();
+  readonly #arrivals: TruthChange[] = [];
   /** The log index is no count, because a forced quorum skips ahead. */
   #commits = 0;
 
@@ -128,7 +130,11 @@ class FuzzRun {
           if (result.ok) this.#watch({ type: 'commit', entry });
         },
         reset: (reset) => this.#checker.noteReset(reset),
-        truth: (change) => this.#checker.noteTruth(change),
+        rollingReboot: (event) => this.#checker.rollingReboot.noteEvent(event),
+        truth: (change) => {
+          if (change.runs) this.#arrivals.push(change);
+          this.#checker.noteTruth(change);
+        },
         operation: (begun) => this.#checker.noteOperation(begun),
         sent: (message) => {
           this.#checker.noteMessage(message);
@@ -184,20 +190,22 @@ class FuzzRun {
     this.#repair();
     const ask = (node: SimNode, command: Command): Promise<void> => this.#ask(node, command);
     const settling = new Settling({ world, verdict, pleasOf: (sid) => checker.pleasOf(sid), ask });
-    const dueMs = world.nowMs + bootQueueMs(world);
-    const onByMs = dueMs + longestOffMs + 2 * deviceMs(world);
-    const untilMs = dueMs + this.#settleLimitMs();
-    while (this.#isOpen && !settling.isDone && world.nowMs < untilMs) {
-      if (world.nowMs >= onByMs) settling.checkAllRun();
+    const operator = new RebootOperator(world, verdict, ask);
+    const onMs = bootQueueMs(world) + longestOffMs + 2 * deviceMs(world);
+    const limitMs = bootQueueMs(world) + this.#settleLimitMs();
+    while (this.#isOpen && !settling.isDone && world.nowMs < operator.advancedMs + limitMs) {
+      if (world.nowMs >= operator.advancedMs + onMs) settling.checkAllRun();
       for (const node of world.nodes)
         if (checker.power.needsOperator(node) || isOffByRequest(world, node)) node.powerOn();
       for (const node of world.nodes) if (asksForReboot(node)) node.shutDown('reboot');
       if (checker.needsForcedQuorum()) this.#inject({ kind: 'force-quorum', node: world.nodes[0]?.nodeId ?? 1 });
       await world.runFor(sliceMs);
       this.#check();
+      operator.check();
       settling.check();
     }
     if (!this.#isOpen) return;
+    checker.rollingReboot.conclude();
     settling.conclude();
     if (verdict.violation === null && checker.changes.unreported !== null) await world.runFor(reportMs);
     const { unreported } = checker.changes;
@@ -220,8 +228,9 @@ class FuzzRun {
     };
     const isErratic = (sid: string): boolean =>
       sid.startsWith('fa:') || world.resources.hasFault(sid) || excuseIn(checker.pleasOf(sid)) !== undefined;
+    const history = { reboots: checker.rollingReboot.reboots, arrivals: this.#arrivals };
     await runTrials(
-      { world, verdict: checker.verdict, pass, inject: (fault) => this.#inject(fault), isErratic },
+      { world, verdict: checker.verdict, pass, inject: (fault) => this.#inject(fault), isErratic, ...history },
       trials,
     );
   }

@@ -19,6 +19,7 @@ import type { Features, Outage } from './outages.js';
 import { drawOutage, outages, outagesFor, rareOutages } from './outages.js';
 import { bootstrapMs, type FuzzPlan, newPlan, startedMs } from './plan.js';
 import { withReplicaFaults } from './replica-faults.js';
+import { withRollingReboot } from './rolling-reboot.js';
 import { withTrials } from './trials/draw.js';
 import { withBackups, withMigrationBlockers, withUnfitNodes } from './unfit-nodes.js';
 import { withUnmanagedGuests } from './unmanaged-guests.js';
@@ -81,7 +82,8 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
       withBackups(withMigrationBlockers(withUnfitNodes(withAdministration(withEpisodes(plan))))),
     );
   if (outage?.isAlone !== true && !drawn.hasOlderAgents) plan = withUnstoredDefinition(plan);
-  return withTrials(afterBoot(withConstants(withWatcher(withWorkloads(plan, mix.workload)))));
+  plan = withTrials(afterBoot(withConstants(withWatcher(withWorkloads(plan, mix.workload)))));
+  return outage?.isAlone === true || drawn.hasOlderAgents ? plan : withRollingReboot(plan);
 }
 
 /** One node's watchdog resets it seconds after it has expired, as its validation has measured. */

@@ -29,6 +29,7 @@ import type { RulesInForce } from './rules/placement.js';
 import { PlacementChecker, rulesInForce } from './rules/placement.js';
 import { ResetChecker } from './rules/resets.js';
 import { RestartChecker } from './rules/restarts.js';
+import { RebootChecker } from './rules/rolling-reboot.js';
 import { checkStopTime } from './rules/stop-times.js';
 import { StopChecker } from './rules/stops.js';
 import { TargetChecker } from './rules/targets.js';
@@ -58,6 +59,7 @@ export class Checker {
   readonly power: PowerChecker;
   readonly workloads: WorkloadChecker;
   readonly changes: LostChangeChecker;
+  readonly rollingReboot: RebootChecker;
   readonly #world: World;
   readonly #lies: Lies;
   readonly #conditions: Conditions;
@@ -123,7 +125,8 @@ export class Checker {
     this.#backOff = new BackOffChecker(world, verdict);
     this.#memoryOrder = new MemoryOrderChecker(world, conditions, verdict, failedMs);
     this.#targets = new TargetChecker(world, conditions, verdict);
-    this.#stops = new StopChecker(world, conditions, verdict, failedMs, (sid) => this.pleasOf(sid));
+    this.rollingReboot = new RebootChecker(world, conditions, verdict, (sid) => this.pleasOf(sid));
+    this.#stops = new StopChecker(world, conditions, verdict, failedMs, (sid) => this.pleasOf(sid), this.rollingReboot);
   }
 
   /** Call this every two seconds. */
@@ -131,6 +134,7 @@ export class Checker {
     this.#conditions.sample();
     this.#noteSplit();
     this.#lies.sample();
+    this.rollingReboot.sample();
     this.#evacuations.sample();
     this.#targets.sample();
     this.#stops.sample(this.#rules);
@@ -146,6 +150,7 @@ export class Checker {
   /** Call this when the fault has happened. */
   noteFault(fault: Fault): void {
     this.#conditions.noteFault(fault);
+    this.rollingReboot.sample();
     this.#targets.sample();
     this.#decisions.noteFault(fault);
     this.#failover.noteFault(fault);
@@ -204,6 +209,7 @@ export class Checker {
     this.#decisions.noteCommit();
     if (!result.ok) return;
     this.#noteProof(entry);
+    this.rollingReboot.noteCommit(entry);
     this.#definitions.noteCommit(entry);
     this.#doubleRuns.noteCommit(entry);
     this.power.noteCommit(entry);

@@ -70,6 +70,22 @@ const fuzzRules = [
   'no-evacuation',
   /** A resource left a node, or a node was reset, in a way that makes things worse. */
   'harmful-rescue',
+  /** A node reboots for a rolling reboot while another one is still down for it. */
+  'reboot-overlaps',
+  /** A node reboots twice in one run. */
+  'reboot-repeated',
+  /** A node reboots before the log lets it, or after a pause or a cancellation of which it could know. */
+  'reboot-unpermitted',
+  /** A node reboots with a resource, against its ok-to-stop hook, or at the cost of the others' quorum. */
+  'reboot-harms',
+  /** A rolling reboot restarts a VM, and the operator has not accepted that. */
+  'reboot-restarts-vm',
+  /** After the repair, a rolling reboot neither advances nor pauses, or an operator cannot get it to its end. */
+  'reboot-stalls',
+  /** A rolling reboot leaves a node in maintenance, and does not say so. */
+  'reboot-leaves-maintenance',
+  /** A rolling reboot has ended, and a node never runs its after-run hooks. */
+  'reboot-not-cleaned',
   /** Five minutes after the repair, a resource that some node could run does not run. */
   'stays-off',
   /** The cluster does not settle after the repair. */

@@ -231,6 +231,7 @@ export class AgentWiring {
       after: inBoot,
       deliver: state.deliver,
       reboot: () => inBoot(systemdMs, () => this.#host.rebootForAgent()),
+      tell: (what) => this.#world.onRollingReboot({ nodeId, bootId, what }),
     });
     const examine = async (question: HostQuestion) => {
       this.#world.settle();

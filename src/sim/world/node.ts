@@ -107,6 +107,7 @@ export class SimNode implements Machine {
     this.fenceBoundMs = options.fenceBoundMs ?? defaults.fenceBoundMs;
     this.longestBoundMs = this.fenceBoundMs;
     this.protocol = options.protocol ?? protocolVersion;
+    if (options.hasOkToStop) this.rebootHost.refusal = null;
     this.clock = this.#newClock();
     this.disk = new SimDisk(defaults.record);
     this.loads = new SimLoadMeter(
@@ -277,6 +278,7 @@ export class SimNode implements Machine {
     this.writesUntilMs.clear();
     this.#wiring.onBoot();
     this.rebootHost.onBoot();
+    if (this.options.needsReboot && this.boots === 1) this.rebootHost.need = 'a newer kernel is installed';
     const { boots } = this;
     const agentMs = random.within(bootMs);
     const ifSame = (run: () => void) => (): void => {
@@ -461,7 +463,7 @@ export class SimNode implements Machine {
   }
 
   rebootForAgent(): void {
-    this.shutDown('reboot');
+    this.shutDown('reboot', this.options.rebootMs);
   }
 
   /** SIGSTOP, which also stops the keeper thread. */

@@ -82,6 +82,12 @@ export interface SimNodeOptions {
   readonly protocol?: number;
   /** The length at which its agent compacts the log. Default: as in production. */
   readonly entriesKept?: number;
+  /** How long it is off in a rolling reboot. Default: 5 s. */
+  readonly rebootMs?: number;
+  /** It has an ok-to-stop hook. */
+  readonly hasOkToStop?: boolean;
+  /** Its first boot runs an old kernel. */
+  readonly needsReboot?: boolean;
   /** Default 1. */
   readonly votes?: number;
   /** The watchdog resets the node after this many timeouts without a pet. Default 1. */
@@ -197,11 +203,19 @@ export interface BegunOperation extends Pick<OperationCall, 'nodeId' | 'sid' | '
   readonly limitMs?: number;
 }
 
+/** In a rolling reboot, an agent has asked its host to reboot, or the host's after-run hooks have succeeded. */
+export interface RebootEvent {
+  readonly nodeId: number;
+  readonly bootId: string;
+  readonly what: 'reboot' | 'cleaned';
+}
+
 /** Called at the moment of each event. An observer that wants to change the world has to use `World.after(0, ...)`. */
 export interface WorldObserver {
   truth?(change: TruthChange): void;
   operation?(begun: BegunOperation): void;
   reset?(reset: Reset): void;
+  rollingReboot?(event: RebootEvent): void;
   shot?(shot: SimPowerOff): void;
   /** A BMC has accepted a command to power on a node that is off. */
   poweredOn?(command: SimPowerOff): void;

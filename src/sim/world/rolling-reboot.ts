@@ -2,6 +2,7 @@
 
 import { type Problem, problem } from '../../core/problem.js';
 import type { HookName, HookRun, RebootHost } from '../../ports/rolling-reboot.js';
+import type { RebootEvent } from './options.js';
 
 /** The one program of a hook. */
 export interface SimHook {
@@ -17,6 +18,7 @@ interface Process {
   /** Runs a callback in the agent's event loop, unless the agent has exited. */
   readonly deliver: (run: () => void) => void;
   readonly reboot: () => void;
+  readonly tell: (what: RebootEvent['what']) => void;
 }
 
 const program = '10-site';
@@ -38,6 +40,12 @@ export class SimRebootHost {
     this.#queue = [];
   }
 
+  /** Every hook works again, and takes no time. One that is running ends as it would have. */
+  putRight(): void {
+    if (this.refusal !== undefined) this.refusal = null;
+    for (const hook of ['before-reboot', 'after-reboot', 'after-run'] as const) delete this.hooks[hook];
+  }
+
   portFor(process: Process): RebootHost {
     const answer = <Value>(value: () => Value) =>
       new Promise<Value>((resolve) => process.after(0, () => process.deliver(() => resolve(value()))));
@@ -51,6 +59,7 @@ export class SimRebootHost {
       runHook: (run) => new Promise((resolve) => this.#inTurn(() => this.#run(run, process, resolve))),
       testMigrationLinks: () => answer(() => undefined),
       reboot: () => {
+        process.tell('reboot');
         process.reboot();
         return answer(() => null);
       },
@@ -76,6 +85,7 @@ export class SimRebootHost {
     }
     process.after(isKnown ? 0 : (own?.tookMs ?? 0), () => {
       this.#results.set(hook, { key, attempt, fails });
+      if (hook === 'after-run' && !fails) process.tell('cleaned');
       process.deliver(() =>
         resolve(fails ? problem(`on ${node}, the ${hook} hook ${program} has failed`, 'fix it') : null),
       );

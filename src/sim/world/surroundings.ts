@@ -7,7 +7,7 @@ import type { ServiceLoads } from './load-meter.js';
 import type { SimCodec } from './network/cluster.js';
 import type { CorosyncTimes } from './network/corosync.js';
 import type { SimNetwork } from './network/network.js';
-import type { BegunOperation, LogLine, Reset, TruthChange, WorldOptions } from './options.js';
+import type { BegunOperation, LogLine, RebootEvent, Reset, TruthChange, WorldOptions } from './options.js';
 import type { SimResources } from './resources.js';
 import type { Random, Range, Timeline } from './time.js';
 
@@ -44,6 +44,7 @@ export interface Surroundings<Node> {
   readonly onTruth: (change: TruthChange) => void;
   readonly onOperation: (begun: BegunOperation) => void;
   readonly onReset: (reset: Reset) => void;
+  readonly onRollingReboot: (event: RebootEvent) => void;
   readonly onLog: (line: LogLine) => void;
   readonly nextPid: () => number;
 }

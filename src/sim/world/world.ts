@@ -621,6 +621,7 @@ export class World {
         this.resets.push(reset);
         observer?.reset?.(reset);
       },
+      onRollingReboot: (event) => observer?.rollingReboot?.(event),
       onLog: (line) => log?.(line),
       nextPid: () => ++this.#pid,
     };

@@ -22,6 +22,8 @@ t.test('each feature is drawn in some seeds and missing in many', async (t) => {
     'a watcher': (plan) => plan.faults.some(({ fault }) => fault.kind === 'watch'),
     'an episode': (plan) => plan.faults.some(({ fault }) => fault.kind === 'second-copy'),
     'a paused node': (plan) => plan.faults.some(({ fault }) => fault.kind === 'pause'),
+    'a rolling reboot': (plan) => plan.faults.some(({ trigger }) => trigger?.step === 'reboot-granted'),
+    'a failing hook': (plan) => plan.faults.some(({ fault }) => fault.kind === 'reboot-hook' && fault.how === 'fails'),
     'blocked pulses': (plan) => plan.network.blocksPulses,
     "corosync's defaults": (plan) => plan.times?.tokenMs === 3_650 && plan.fenceBoundMs === 60_000,
     'faults at protocol steps': (plan) => plan.faults.some(({ trigger }) => trigger !== undefined),
@@ -75,6 +77,7 @@ t.test('every pair of features is drawn together', async (t) => {
     'unstored definitions': /"kind":"edit-definition"/,
     apply: /"kind":"apply"/,
     'cluster shutdown': /cluster\/shutdown/,
+    'rolling reboot': /"rebootMs"/,
     'max-booting': /"maxBooting":[1-9]/,
     rules: /"type":"resource-affinity"/,
   };

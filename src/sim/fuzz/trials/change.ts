@@ -98,7 +98,7 @@ async function beginBystanders(stage: Stage, by: SimNode): Promise<void> {
   await stage.settle(60_000);
 }
 
-function expectedPlaces(before: Places, { before: was, after, interrupted = [] }: Preview): Places {
+export function expectedPlaces(before: Places, { before: was, after, interrupted = [] }: Preview): Places {
   const places = new Map(before);
   for (const [sid, { state, node }] of Object.entries(after)) {
     if (state === 'started' && node !== null) places.set(sid, node);
@@ -117,7 +117,7 @@ function difference(expected: Places, real: Places): string | null {
     : `${sid} runs ${describePlace(real.get(sid))}, and not ${describePlace(expected.get(sid))}`;
 }
 
-function comparePreview(stage: Stage, what: string, preview: Preview, before: Places, expected: Places): void {
+export function comparePreview(stage: Stage, what: string, preview: Preview, before: Places, expected: Places): void {
   const { interrupted = [], moves } = preview;
   const { verdict } = stage.run;
   const alarm = (text: string): void => verdict.alarm('dry-run-differs', `after the dry run of ${what}, ${text}`);

@@ -126,7 +126,17 @@ export const requests: Readonly<Record<ChangePath, (picks: Picks) => Request>> =
     picks.variant % 4 < 2 ? after(picks, '/v1/disarm') : after(picks, '/v1/disarm', '/v1/nodes/{node}/maintenance'),
   '/v1/cluster/shutdown': () => ({}),
   '/v1/cluster/start': (picks) => after(picks, '/v1/cluster/shutdown'),
-  '/v1/cluster/reboot': () => ({ body: { allowRestart: 'all' } }),
+  // rolling-reboot.ts starts a run before the last three.
+  '/v1/cluster/reboot': (picks) => ({
+    body: oneOf<object>(
+      picks,
+      { allowRestart: 'all' },
+      {},
+      { allowRestart: 'all', nodes: [picks.node] },
+      { allowRestart: 'all', ifNeeded: true },
+      { allowRestart: 'all' },
+    ),
+  }),
   '/v1/cluster/reboot/pause': () => ({}),
   '/v1/cluster/reboot/resume': () => ({}),
   '/v1/cluster/reboot/cancel': () => ({}),

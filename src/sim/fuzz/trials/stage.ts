@@ -6,6 +6,7 @@ import type { Command, ServiceRecord } from '../../../core/state/cluster-state.j
 import type { Fault } from '../../faults.js';
 import type { Verdict } from '../../invariants/verdict.js';
 import type { SimNode } from '../../world/node.js';
+import type { TruthChange } from '../../world/options.js';
 import { reportsOf } from '../../world/reports.js';
 import type { World } from '../../world/world.js';
 import { bystanders } from './draw.js';
@@ -18,6 +19,10 @@ export interface Run {
   readonly inject: (fault: Fault) => void;
   /** True if the resource may misbehave in a way that no agent knows of. */
   readonly isErratic: (sid: string) => boolean;
+  /** The names of the nodes that have rebooted for a rolling reboot so far. */
+  readonly reboots: readonly string[];
+  /** Each start of a resource so far, and each end of a live migration. */
+  readonly arrivals: readonly TruthChange[];
 }
 
 /** As often as `--wait` polls. */

@@ -3,11 +3,13 @@
 import { limitsMemory } from '../../../core/manager/memory/limit.js';
 import type { ServiceRecord } from '../../../core/state/cluster-state.js';
 import { bytesPerMiB } from '../../../core/state/load.js';
+import { activeReboot } from '../../../core/state/rolling-reboot.js';
 import type { World } from '../../world/world.js';
 import { tryChange } from './change.js';
 import { conditions } from './conditions.js';
 import type { Trials } from './draw.js';
 import { tryLoss, tryPowerOff } from './node-loss.js';
+import { isOfReboot, tryRollingReboot } from './rolling-reboot.js';
 import { pick, type Run, Stage } from './stage.js';
 
 const settleMs = 400_000;
@@ -57,7 +59,9 @@ export async function runTrials(run: Run, { layout, traits, brokenLinks = [], st
     const { kind } = trial;
     if (kind === 'loss') await tryLoss(stage, trial, subject);
     else if (kind === 'power-off') await tryPowerOff(stage, trial);
+    else if (isOfReboot(kind)) await tryRollingReboot(stage, { ...trial, kind });
     else await tryChange(stage, { ...trial, kind });
+    if (activeReboot(world.state) !== undefined) return;
     // No forecast knows how long a health probe takes.
     if (trial.breaksProbe || trial.hasBystander) return;
   }

@@ -132,8 +132,9 @@ export class PowerChecker {
           'not-validated',
           `${command.ids.join(' ')} works, and is not validated: ${command.problem}`,
         );
-    } else if (command.type === 'node-maintenance') {
-      const { nodeId, enabled } = command;
+    }
+    // A rolling reboot begins and ends maintenance too.
+    for (const { nodeId, maintenance: enabled } of Object.values(this.#world.state.nodes)) {
       if (enabled !== (this.#maintenance.get(nodeId)?.enabled ?? false))
         this.#maintenance.set(nodeId, { index, atMs: this.#world.nowMs, enabled });
     }

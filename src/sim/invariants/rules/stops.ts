@@ -19,6 +19,7 @@ import { Spans } from '../spans.js';
 import type { Verdict } from '../verdict.js';
 import type { RulesInForce } from './placement.js';
 import { breachAt, isAt } from './placement.js';
+import type { RebootChecker } from './rolling-reboot.js';
 
 /** A decision may rest on a cause that ended this long ago: it has to be reported, decided and committed. */
 const causeLastsMs = 60_000;
@@ -33,6 +34,7 @@ export class StopChecker {
   readonly #conditions: Conditions;
   readonly #failedMs: ReadonlyMap<string, number>;
   readonly #pleasOf: (sid: string) => Pleas;
+  readonly #reboot: Pick<RebootChecker, 'consentTo'>;
   /** It has a cause to stop. */
   readonly #mustStop: Spans<string>;
   /** Its set has a cause to move. */
@@ -48,7 +50,9 @@ export class StopChecker {
     verdict: Verdict,
     failedMs: ReadonlyMap<string, number>,
     pleasOf: (sid: string) => Pleas,
+    reboot: Pick<RebootChecker, 'consentTo'>,
   ) {
+    this.#reboot = reboot;
     this.#world = world;
     this.#conditions = conditions;
     this.#verdict = verdict;
@@ -97,12 +101,29 @@ export class StopChecker {
     );
     const mayMove = this.#mayMove.heldWithin(sid, causeLastsMs);
     const mayRelocate = command.memo.rescue === 'kill' || this.#mayRelocate.heldWithin(sid, causeLastsMs);
+    if (command.state === 'relocate' && command.memo.rescue === undefined && !isStale) this.#checkRebootRestart(before);
     if (command.state === 'relocate' && mayMove && (!isLive || mayRelocate))
       this.#verdict.exercised.add('needless-stop');
     else
       this.#check(before, `the manager has ${sid} stopped (${command.state}: ${command.reason})`, {
         'stale-move': isStale,
       });
+  }
+
+  /** A rolling reboot needs consent even for a VM that never migrates live, or that stops with what it requires. */
+  #checkRebootRestart(resource: ServiceRecord): void {
+    const { state } = this.#world;
+    if (this.#mustStop.hasHeld(resource.sid) || this.#mayRelocate.hasHeld(resource.sid)) return;
+    for (const vm of Object.values(state.services)) {
+      const { sid } = vm;
+      const consent = typeOf(sid) === 'vm' ? this.#reboot.consentTo(sid, resource.nodeId) : null;
+      if (consent?.isAsPlanned !== true || this.#world.where(sid).length === 0 || !shouldRun(state, vm)) continue;
+      if (![vm, ...allRequirementsOf(state, vm)].some((each) => each.sid === resource.sid)) continue;
+      this.#verdict.exercised.add('reboot-restarts-vm');
+      const text = `the rolling reboot restarts ${sid}, which the operator has not accepted`;
+      if (!consent.isAccepted && vm.state !== 'ignored')
+        this.#verdict.alarm('reboot-restarts-vm', text, this.#pleasOf(sid));
+    }
   }
 
   /** Checks a stop that a node has decided by itself. */
@@ -187,7 +208,9 @@ export class StopChecker {
   #hasCauseToRelocate(member: ServiceRecord, resource: ServiceRecord): boolean {
     const { state } = this.#world;
     const { maintenance = false, announcedRestarts = [] } = state.nodes[member.nodeId ?? 0] ?? {};
-    const isAllowed = { announced: announcedRestarts.includes(member.sid), relocate: true, wait: false };
+    const isAccepted = this.#reboot.consentTo(member.sid, member.nodeId)?.isAccepted;
+    const announced = isAccepted ?? announcedRestarts.includes(member.sid);
+    const isAllowed = { announced, relocate: isAccepted ?? true, wait: false };
     const isDrained =
       (maintenance && isAllowed[member.onMigrateFailure]) ||
       Object.values(state.services).some(({ stopFailed }) => stopFailed);
