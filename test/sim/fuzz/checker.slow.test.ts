@@ -264,3 +264,43 @@ t.test('the last free memory goes to the highest priority', async (t) => {
     t.equal(await run(1), rule, `priority ${priority}`);
   }
 });
+
+/** A cluster in which the run has just let node1 reboot, and node1 has done so. */
+async function rebooting() {
+  const cluster = await checked(3);
+  const { world, checker, ask } = cluster;
+  const start = { nodeIds: [1, 2], acceptedRestarts: [], stopsUnmanaged: false };
+  ask({ type: 'rolling-reboot-start', ...start });
+  await world.runUntil(() => checker.rollingReboot.reboots.length > 0, world.nowMs + 60_000);
+  const reboot = (nodeId: number): string | undefined => {
+    checker.rollingReboot.noteEvent({ nodeId, bootId: world.node(nodeId).bootId, what: 'reboot' });
+    return checker.verdict.violation?.rule;
+  };
+  return { ...cluster, reboot };
+}
+
+t.test('a node reboots only in its turn, in one boot, and without resources', async (t) => {
+  const well = await rebooting();
+  t.equal(well.reboot(1), undefined, 'the same boot may ask again');
+  t.equal(await well.run(120), undefined);
+  t.strictSame(well.checker.rollingReboot.reboots, ['node1', 'node1', 'node2']);
+  t.equal((await rebooting()).reboot(2), 'reboot-unpermitted');
+  t.equal((await rebooting()).reboot(3), 'reboot-harms');
+
+  const { world, reboot } = await rebooting();
+  await world.runUntil(() => world.node(1).boots > 1, world.nowMs + 60_000);
+  t.equal(reboot(1), 'reboot-repeated');
+});
+
+t.test('every node has to run its after-run hooks', async (t) => {
+  for (const [how, rule] of [
+    ['works', undefined],
+    ['fails', 'reboot-not-cleaned'],
+  ] as const) {
+    const { checker, inject, run } = await rebooting();
+    inject({ kind: 'reboot-hook', node: 3, hook: 'after-run', how, tookMs: 0 });
+    await run(120);
+    checker.rollingReboot.conclude();
+    t.equal(checker.verdict.violation?.rule, rule);
+  }
+});
