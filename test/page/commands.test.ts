@@ -1,8 +1,10 @@
 /** The command that a dialog shows makes the same request as its button. */
 
 import { execFileSync } from 'node:child_process';
+import { Readable } from 'node:stream';
 import t from 'tap';
 import { createStatusServer } from '../../src/api/status-server.js';
+import { terminal } from '../../src/cli/kit/question.js';
 import type { Mutation } from '../../src/control/changes/table.js';
 import { needOf, requestOf } from '../../src/page/requests.js';
 import { commandsOf } from '../../src/page/text/commands.js';
@@ -43,6 +45,19 @@ const mutations: readonly Mutation[] = [
   { path: '/v1/rules/{rule}', name: 'r', body: { type, disabled: true, force: true, comment, unset: [] } },
   { path: '/v1/rules/{rule}/remove', name: 'r', body: {} },
   { path: '/v1/options', name: '', body: { autoRebalanceHoldS: 60, uselessNodes: 'all', overcommit: true } },
+  {
+    path: '/v1/cluster/reboot',
+    name: '',
+    body: { nodes: [], ifNeeded: true, allowRestart: 'all', stopUnmanaged: true },
+  },
+  {
+    path: '/v1/cluster/reboot',
+    name: '',
+    body: { nodes: ['node2'], ifNeeded: false, allowRestart: [], stopUnmanaged: false },
+  },
+  { path: '/v1/cluster/reboot/pause', name: '', body: {} },
+  { path: '/v1/cluster/reboot/resume', name: '', body: { skip: true } },
+  { path: '/v1/cluster/reboot/cancel', name: '', body: {} },
   { path: '/v1/resources/{sid}/remove', name, body: { purge: true } },
 ];
 
@@ -55,6 +70,7 @@ function argumentsOf(command: string): string[] {
 t.test('every change of the page', async (t) => {
   const socketPath = socketPathFor(t);
   const control = new FakeAgentControl();
+  control.foretold = { ...control.foretold, digest: '0'.repeat(16) };
   const log = { warn: () => undefined, error: () => undefined };
   const server = createStatusServer({
     socketPath,
@@ -67,6 +83,7 @@ t.test('every change of the page', async (t) => {
   for (const mutation of mutations) {
     const [command = ''] = commandsOf([mutation]);
     control.mutations.length = 0;
+    terminal.input = Object.assign(Readable.from(['y\n']), { isTTY: true });
     const { stderr } = await runHoldfast(['--socket', socketPath, ...argumentsOf(command)]);
     t.same(control.mutations, [mutation], `${command} ${stderr}`);
     t.equal(needOf('POST', requestOf(mutation).path), 'changing');

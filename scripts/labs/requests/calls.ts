@@ -175,6 +175,7 @@ const commands: Readonly<Record<string, string>> = {
       ),
       ...Object.fromEntries(['arm', 'balance', 'force-quorum', 'disk unset'].map((name) => [name, ''])),
       ...Object.fromEntries(['upgrade finish', 'cluster shutdown', 'cluster start'].map((name) => [name, ''])),
+      'cluster reboot': '--allow-restart all',
       add: 'vm:new',
       set: 'vm:* --comment changed',
       stop: 'vm:*',

@@ -165,7 +165,13 @@ export class Forecast {
     const { looking: _looking, held: _held, down: _down, ...report } = heartbeat.lrm;
     const strays = [...this.#strays].flatMap(([sid, on]) => (on === nodeId && sid in this.state.services ? sid : []));
     const isDisarmed = this.state.disarm?.phase === 'disarmed';
-    const mode: LrmMode = isDisarmed ? 'disarm' : report.mode === 'disarm' ? 'active' : report.mode;
+    const isOutOfMaintenance =
+      report.mode === 'maintenance' && !report.leaving && !this.state.nodes[nodeId]?.maintenance;
+    const mode: LrmMode = isDisarmed
+      ? 'disarm'
+      : report.mode === 'disarm' || isOutOfMaintenance
+        ? 'active'
+        : report.mode;
     const results = pending.flatMap((resource) => {
       const answer = this.#answer(resource, nodeId);
       return answer === null ? [] : { sid: resource.sid, uid: resource.uid, detail: '', ...answer };

@@ -6,6 +6,7 @@ import { type Attendance, canStore, isDeparting, isJoining } from '../log/usable
 import { type Problem, problem } from '../problem.js';
 import type { Heartbeat } from '../protocol/messages.js';
 import { nodeName, votersOf } from '../state/electorate.js';
+import { activeReboot, currentNodeId } from '../state/rolling-reboot.js';
 import { list } from '../text.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
 
@@ -56,9 +57,15 @@ export function voteRemedies(
   attendance: Attendance,
   exceptId?: number,
 ): string[] {
-  const voters = votersOf(cluster.electorate).filter(({ nodeId, votes }) => votes > 0 && nodeId !== exceptId);
+  const all = votersOf(cluster.electorate).filter(({ nodeId, votes }) => votes > 0 && nodeId !== exceptId);
+  const run = activeReboot(attendance.state);
+  const rebooting = all.find(
+    ({ nodeId }) => run?.phase === 'rebooting' && run.pause === null && nodeId === currentNodeId(run),
+  );
+  const voters = all.filter((each) => each !== rebooting);
   const absent = voters.filter(({ nodeId }) => !node.membership.quorum?.members.includes(nodeId));
   return [
+    ...(rebooting === undefined ? [] : [`wait until ${rebooting.name} is back from its reboot`]),
     ...(absent.length > 0 ? [`bring back ${list(absent.map(({ name }) => name))}`] : []),
     ...voters.flatMap(({ nodeId }) => whyVoteIsUnusable(node, cluster, attendance, nodeId)?.text ?? []),
   ];

@@ -216,7 +216,7 @@ export class Watch {
     // The story is about the present, and an incident is past.
     const verdict = status === null ? noAgent : clusterVerdict({ ...status, incidents: [] });
     const cluster = { verdict, losses, hasLeader: leader !== null, isDisarmed: world.state.disarm !== null };
-    return { ...facts, story: storyOf({ ...facts, ...cluster }) };
+    return { ...facts, story: storyOf({ ...facts, ...cluster, rollingReboot: status?.rollingReboot }) };
   }
 
   /** Unlike an agent, the simulator sees where a resource truly runs. */

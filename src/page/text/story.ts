@@ -2,6 +2,7 @@
 
 import { capitalized, counted, list, plural } from '../../core/text.js';
 import type { LossReport } from '../../status/report.js';
+import { isInProgress, type RollingRebootStatus } from '../../status/rolling-reboot/report.js';
 import type { ClusterVerdict } from '../../status/verdicts/cluster.js';
 import type { Span, Start } from '../history.js';
 import type { Offer, SimulatedNode, SimulatedResource, SimulatorView, Story } from '../simulator/view.js';
@@ -19,6 +20,7 @@ interface Facts extends Omit<SimulatorView, 'story'> {
   readonly losses: readonly LossReport[];
   readonly isDisarmed: boolean;
   readonly hasLeader: boolean;
+  readonly rollingReboot: RollingRebootStatus | undefined;
 }
 
 /**
@@ -43,6 +45,10 @@ export function storyOf(view: Facts): Story {
   if (!view.hasLeader) return aboutNoLeader(view);
   const full = nodes.find(({ staying }) => staying.length > 0);
   if (full !== undefined) return aboutFull(full);
+  const { rollingReboot: run } = view;
+  const isAsPlanned = (node: SimulatedNode): boolean => node.name === run?.node || brokenPart(node) === null;
+  if (run !== undefined && isInProgress(run) && run.pause === null && nodes.every(isAsPlanned))
+    return plainStory(`Rolling reboot: ${run.summary}`, 'Break another node, and see the run pause.');
   const moving = services.filter(({ state }) => state === 'migrate' || state === 'relocate');
   const failed = services.filter(({ state }) => state === 'error');
   if (moving.length > 0 && failed.length === 0)

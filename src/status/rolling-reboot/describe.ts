@@ -31,13 +31,15 @@ export function rollingRebootStatus(round: Round): RollingRebootStatus | null {
     return { name, state: active === undefined ? 'skipped' : nodeId === currentId ? 'current' : 'pending' };
   });
   const wait = active?.pause === null ? waitOf(round, active) : null;
+  // The summary says so.
+  const isObvious = run.phase === 'rebooting' && wait?.kind === 'waiting' && !members.has(currentId ?? 0);
   return {
     id: run.index,
     phase: run.phase,
     node: currentId == null ? null : nameIn(state, currentId),
     nodes,
     summary: active === undefined ? outcomeOf(run, nodes) : progressOf(state, active),
-    waitsFor: wait && withoutRemedy(wait.problem),
+    waitsFor: wait === null || isObvious ? null : withoutRemedy(wait.problem),
     pause: active?.pause
       ? { ...pauseOf(state, active), by: active.pause.by, fix: reasonOf(active)?.remedy ?? null }
       : null,

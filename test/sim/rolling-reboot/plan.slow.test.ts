@@ -148,3 +148,33 @@ t.test('a node that is down for maintenance is left out, and one that is up stay
     ],
   );
 });
+
+for (const [phase, skip, order] of [
+  ['waiting', false, ['node3', 'node1']],
+  ['evacuating', false, ['node3', 'node1']],
+  ['evacuating', true, ['node1']],
+] as const) {
+  t.test(`the preview of a resumption is the rest of the run: paused while ${phase}, skip ${skip}`, async (t) => {
+    const cluster = await RebootedCluster.start();
+    await cluster.ask('', { nodes: ['node2', 'node3', 'node1'] });
+    t.ok(await cluster.reaches(phase, 'node3'));
+    await cluster.submit({ type: 'rolling-reboot-pause' });
+    await cluster.world.runFor(60_000);
+    cluster.moves.length = 0;
+    const preview = await cluster.preview({ skip }, '/resume');
+    t.same(orderOf(preview), order);
+    await cluster.ask('/resume', { skip });
+    t.ok(await cluster.reaches('done'));
+    t.same(bySid(cluster.moves), promised(preview));
+  });
+}
+
+t.test('the preview of a resumption ends where the run would wait', async (t) => {
+  const cluster = await RebootedCluster.start();
+  await cluster.ask('', { nodes: ['node2', 'node3'] });
+  t.ok(await cluster.reaches('rebooting', 'node2'));
+  await cluster.ask('/pause');
+  const preview = await cluster.preview({}, '/resume');
+  t.same([orderOf(preview), preview.moves], [[], []]);
+  t.match(preview.warnings, [/plan ends here, because node2 has to be back and fit/]);
+});

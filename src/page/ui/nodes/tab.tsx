@@ -21,7 +21,8 @@ export function NodesTab() {
       <Rows label="Nodes" columns={['Name', 'State', 'Resources*', 'Memory*', 'Outlook', '']}>
         {nodes.map((node) => {
           const { name } = node;
-          const [memory, action] = [memoryOf(node), propose && maintenanceAction(node, propose)];
+          // The run ends the maintenance of its node itself.
+          const [memory, action] = [memoryOf(node), !(node.maintenance && run?.node === name) && propose && maintenanceAction(node, propose)];
           return (
             <Tr key={name}>
               <Td>

@@ -23,6 +23,7 @@ function RebootVariants({ mutations: [first], replace }: VariantProps) {
   const set = (changes: Partial<Start['body']>): void => replace([{ ...first, body: { ...first.body, ...changes } }]);
   return (
     <div className="stack tight">
+      <p>Holdfast evacuates, reboots and checks one node at a time, and pauses at the first problem.</p>
       {nodes.length === 0 && (
         <CheckField label="Only nodes that need a reboot" value={ifNeeded} set={(value) => set({ ifNeeded: value })} />
       )}

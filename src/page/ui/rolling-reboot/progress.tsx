@@ -29,19 +29,21 @@ export function RebootProgress() {
       ))}
     </div>
   );
-  // The summary of a run that is under way begins with the name of a node.
-  const sentence = pause === null && run.node !== null ? summary : capitalized(summary);
+  // During a turn, the summary begins with the name of a node. An alert explains a pause.
+  const sentence = run.node === null ? capitalized(summary) : summary;
   return (
-    <Section title="Rolling reboot" actions={actions}>
+    <Section title={pause === null ? 'Rolling reboot' : 'Rolling reboot (paused)'} actions={actions}>
       <CardBody className="stack">
-        <p>
-          {isOld && 'Last known: '}
-          {sentence}
-          {waitsFor !== null && `: ${waitsFor}`}.{' '}
-          {pause === null && <span className="subtle">The run continues if you close this page.</span>}
-        </p>
+        {pause === null && (
+          <p>
+            {isOld && 'Last known: '}
+            {sentence}
+            {waitsFor !== null && `: ${waitsFor}`}.{' '}
+            <span className="subtle">The run continues if you close this page.</span>
+          </p>
+        )}
         {run.node !== null && <Turn run={run} />}
-        <ol className="row" aria-label="Order of the nodes">
+        <ul className="row" aria-label="Order of the nodes">
           {nodes.map(({ name, state }) => (
             <li key={name}>
               <State tone={looks[state][0]}>
@@ -49,7 +51,7 @@ export function RebootProgress() {
               </State>
             </li>
           ))}
-        </ol>
+        </ul>
       </CardBody>
     </Section>
   );
