@@ -1,5 +1,6 @@
 /** What the page offers for a problem. A button takes the place of a remedy that names its command. */
 
+import { capitalized } from '../../core/text.js';
 import type { ClusterProblem } from '../../status/problems/cluster-problem.js';
 import type { StatusReport } from '../../status/report.js';
 import type { PageTools } from './context.js';
@@ -38,7 +39,10 @@ export function responseTo(problem: ClusterProblem, status: StatusReport, tools:
       return { actions: [relocate, ...(node.maintenance ? [maintenanceAction(node, propose)] : [])], remedies };
     }
     case 'reboot-paused':
-      return { actions: [], remedies: [status.rollingReboot?.pause?.fix ?? []].flat() };
+      return {
+        actions: [],
+        remedies: [status.rollingReboot?.pause?.fix ?? []].flat().map((fix) => `${capitalized(fix)}.`),
+      };
     case 'reboot-left-node':
       if (propose === null || node === undefined) return { actions: toNode, remedies };
       return {
