@@ -139,6 +139,14 @@ t.test('a node that does not come back pauses the run, and does not reboot again
   t.same(cluster.reboots, [1, 2, 1], 'the second is the one by hand');
 });
 
+t.test('a run does not wait for a resource whose requirement an operator has stopped', async (t) => {
+  const resources = [add('vm:1'), { ...add('vm:2'), requires: ['vm:1'] }];
+  const cluster = await RebootedCluster.start({ resources });
+  await cluster.ask('', inOrder);
+  await cluster.submit({ type: 'resource-set', sid: 'vm:1', changes: { requested: 'stopped' }, unset: [] });
+  t.ok(await cluster.reaches('done', undefined, 300));
+});
+
 t.test('a VM that can no longer migrate is found before the turn of its node', async (t) => {
   const cluster = await RebootedCluster.start({ options: { hasChecks: true }, prepare: withHooks });
   await cluster.ask('', inOrder);

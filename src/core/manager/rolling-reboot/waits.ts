@@ -79,9 +79,10 @@ export function unsettledResources(round: Round, run: RollingReboot): Wait | nul
     state === 'started' && running && !round.warmingUp.has(sid) && !round.down.has(sid);
   const isMoving = ({ state, order }: ServiceRecord): boolean =>
     state === 'migrate' || state === 'relocate' || (state === 'started' && order !== null);
-  const open = resourcesOf(round.input).filter(
-    (each) => isMoving(each) || (isWanted(each) && !isReady(each) && !wereDown.has(each.sid)),
-  );
+  // One that is wanted and stays stopped requires a resource that an operator has stopped.
+  const isAwaited = (each: ServiceRecord): boolean =>
+    isWanted(each) && each.state !== 'stopped' && !wereDown.has(each.sid);
+  const open = resourcesOf(round.input).filter((each) => isMoving(each) || (isAwaited(each) && !isReady(each)));
   const about = (some: readonly ServiceRecord[], what: string): string =>
     `${list(some.map(({ sid }) => sid))} ${plural(some.length, 'is', 'are')} ${what}`;
   const failed = open.filter(({ state }) => state === 'error');
