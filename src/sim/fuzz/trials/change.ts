@@ -108,7 +108,7 @@ export function expectedPlaces(before: Places, { before: was, after, interrupted
   return places;
 }
 
-function difference(expected: Places, real: Places): string | null {
+export function difference(expected: Places, real: Places): string | null {
   const sid = [...expected.keys(), ...real.keys()].find(
     (each) => !bystanders.includes(each) && expected.get(each) !== real.get(each),
   );

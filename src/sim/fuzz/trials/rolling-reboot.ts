@@ -1,10 +1,11 @@
 /** Compares a rolling reboot with its preview. A pause in its middle must make no difference. */
 
 import { type ChangePath, parseMutation } from '../../../control/changes/table.js';
+import type { PreviewedMove } from '../../../core/explain/forecast.js';
 import type { Preview } from '../../../core/explain/preview.js';
 import { activeReboot } from '../../../core/state/rolling-reboot.js';
 import type { SimNode } from '../../world/node.js';
-import { comparePreview, expectedPlaces, tryChange } from './change.js';
+import { comparePreview, difference, expectedPlaces, tryChange } from './change.js';
 import type { Trial } from './draw.js';
 import { requests } from './requests.js';
 import { pick, type Stage } from './stage.js';
@@ -43,7 +44,11 @@ export async function tryRollingReboot(stage: Stage, trial: Trial & { readonly k
   }
   await proceed(stage, upNodes.length * turnLimitMs);
   const left = activeReboot(world.state);
-  if (left === undefined) await stage.settle(settleMs);
+  const expected = expectedPlaces(before, preview);
+  // A failback waits for the back-off of the migrations that have failed in the run.
+  const mayLag = Object.values(world.state.services).some(({ failedMoves }) => failedMoves > 0);
+  if (left === undefined)
+    await stage.settle(turnLimitMs, () => !mayLag || difference(expected, stage.places()) === null);
   // A node that is degraded may well be found unfit.
   if (!stage.isOpen || (left !== undefined && !stage.isHealthy)) return;
   const alarm = (text: string): void => run.verdict.alarm('dry-run-differs', `after the dry run of ${start}, ${text}`);
@@ -54,7 +59,7 @@ export async function tryRollingReboot(stage: Stage, trial: Trial & { readonly k
   if (rebooted !== order) alarm(`${rebooted || 'no node'} rebooted, and not ${order}`);
   const detour = detourIn(preview, run.arrivals.slice(from.arrivals));
   if (detour !== null) alarm(detour);
-  comparePreview(stage, start, preview, before, expectedPlaces(before, preview));
+  comparePreview(stage, start, preview, before, expected);
 }
 
 /** Lets the run go on until it pauses or ends, or for that long. */
@@ -87,9 +92,14 @@ async function cancel(stage: Stage, trial: Trial & { readonly kind: ChangePath }
 
 /** Describes a resource that has taken another way than the preview has said; null if none has. */
 function detourIn({ moves }: Preview, arrivals: Stage['run']['arrivals']): string | null {
-  const said = moves.flatMap(({ sid, to, how }) =>
-    how === 'stop' || to === null ? [] : { sid, node: to, isLive: how === 'migrate' },
-  );
+  // A relocation that has to wait for a requirement is listed with the start that ends it.
+  const endsRelocation = ({ sid, to, how }: PreviewedMove, at: number): boolean => {
+    const last = moves.slice(0, at).findLast((each) => each.sid === sid);
+    return how === 'start' && last?.how === 'relocate' && last.to === to;
+  };
+  const said = moves
+    .filter((move, at) => !endsRelocation(move, at))
+    .flatMap(({ sid, to, how }) => (how === 'stop' || to === null ? [] : { sid, node: to, isLive: how === 'migrate' }));
   const real = arrivals.map(({ sid, node, why }) => ({ sid, node, isLive: why === 'migrated' }));
   const wayOf = (sid: string, all: typeof said): string =>
     all.flatMap((each) => (each.sid === sid ? each.node + (each.isLive ? ' (live)' : '') : [])).join(', ') || 'no node';
