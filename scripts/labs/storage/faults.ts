@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { nodeFaults, repair } from '../runner/node-faults.js';
+import { untilRun } from '../runner/rolling-reboot.js';
 import type { StorageCluster } from './cluster.js';
 import type { Vms } from './vms.js';
 
@@ -58,7 +59,7 @@ export const faults: readonly Fault[] = [
     mayKill: true,
     course: outage,
   },
-  { name: 'rolling-reboot', sentence: 'each node in turn enters maintenance and reboots', course: rollingReboot },
+  { name: 'rolling-reboot', sentence: "'holdfast cluster reboot' reboots each node in turn", course: rollingReboot },
   nodeLoss('panic'),
 ];
 
@@ -99,17 +100,10 @@ async function outage({ cluster, vms }: Scene): Promise<void> {
   await vms.untilWriting(lab.machines, reconnectMs);
 }
 
-/** As in holdfast-maintenance(7). */
-async function rollingReboot({ cluster, vms }: Scene): Promise<void> {
-  const { machines } = cluster.lab;
-  for (const node of machines) {
-    const other = (node % machines.length) + 1;
-    await cluster.lab.shell(other, `holdfast maintenance enable node${node} --wait`);
-    await cluster.lab.reboot(node);
-    await cluster.lab.boot(node);
-    await cluster.afterBoot?.(node);
-    await cluster.lab.shell(other, `holdfast maintenance disable node${node} --wait`);
-    const rebooted = await vms.checkResets([node]);
-    if (rebooted.length === 0) throw new Error(`node${node} has not rebooted`);
-  }
+async function rollingReboot({ cluster: { lab, patienceMs }, vms }: Scene): Promise<void> {
+  await lab.shell(1, 'holdfast cluster reboot --yes');
+  // Each turn has an evacuation, a shutdown and a boot.
+  await untilRun(lab, 'the end of the run', ({ phase }) => phase === 'done', 3 * lab.machines.length * patienceMs);
+  const rebooted = await vms.checkResets(lab.machines);
+  if (rebooted.length < lab.machines.length) throw new Error(`only ${rebooted.length} nodes have rebooted`);
 }
