@@ -15,3 +15,14 @@ export async function install(lab: GuestLab, node: number, file: string): Promis
   copyFileSync(file, lab.shared('holdfast.deb'));
   await lab.run(node, 'apt-get', 'install', '-y', '/shared/holdfast.deb');
 }
+
+/** The nodes have no real watchdog, and libvirt accepts VMs from other nodes without a password. */
+const labConf = `migrateUri = "qemu+tcp://{node}/system"
+[watchdog]
+emulator = "/lab/watchdog.sock"
+`;
+
+export async function installForLab(lab: GuestLab, node: number, file: string): Promise<void> {
+  await install(lab, node, file);
+  await lab.shell(node, `cat >>/etc/holdfast/holdfast.conf <<'EOF'\n${labConf}EOF\nsystemctl restart holdfast`);
+}

@@ -9,13 +9,8 @@ import { removePrograms } from '../guests/removed-programs.js';
 import { step } from '../steps.js';
 import { fenceDevices } from './fence-devices.js';
 import { pulseDisk } from './heartbeat-disk.js';
-import { install, join } from './installation.js';
+import { install, installForLab, join } from './installation.js';
 
-/** The nodes have no real watchdog, and libvirt accepts VMs from other nodes without a password. */
-const labConf = `migrateUri = "qemu+tcp://{node}/system"
-[watchdog]
-emulator = "/lab/watchdog.sock"
-`;
 const ocf = 'ocf:db';
 
 export async function life(lab: GuestLab, first: string, second: string): Promise<void> {
@@ -24,11 +19,7 @@ export async function life(lab: GuestLab, first: string, second: string): Promis
   await step('three nodes boot', () => lab.up());
 
   await step('apt installs the package on each', async () => {
-    for (const node of lab.machines) {
-      await install(lab, node, first);
-      await lab.run(node, 'sh', '-c', `cat >>/etc/holdfast/holdfast.conf <<'EOF'\n${labConf}EOF`);
-      await lab.run(node, 'systemctl', 'restart', 'holdfast');
-    }
+    for (const node of lab.machines) await installForLab(lab, node, first);
   });
   await step("'holdfast cluster' makes a cluster of them", async () => {
     await join(lab, others, await lab.run(one, 'holdfast', 'cluster', 'create', 'lab', ...names));
