@@ -82,9 +82,9 @@ export const rollingRebootBugs: Readonly<Record<string, Bug>> = {
   },
   'reboot-preview-misorders': {
     flaw: 'The nodes take their turns in another order than the preview has named.',
-    file: 'src/control/changes/rolling-reboot.ts',
-    code: 'nodeIds: nodes.map(({ nodeId }) => nodeId),',
-    replacement: 'nodeIds: nodes.map(({ nodeId }) => nodeId).reverse(),',
+    file: 'src/core/explain/rolling-reboot.ts',
+    code: "type: 'rolling-reboot-start',",
+    replacement: "type: 'rolling-reboot-start', nodeIds: [...request.nodeIds].reverse(),",
   },
   'reboot-preview-omits-refill': {
     flaw: 'The preview lacks the moves that follow the last turn.',
