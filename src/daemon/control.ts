@@ -9,6 +9,7 @@ import { LocalControl } from '../control/local-control.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { isIdleWitness } from '../core/node/members.js';
 import type { ForwardedRequest } from '../core/protocol/messages.js';
+import { nodeName } from '../core/state/electorate.js';
 import type { UsableConfig } from '../host/config.js';
 import { HostNotifier } from '../host/notifier.js';
 import { hypervisorOf } from '../host/os/machine.js';
@@ -33,9 +34,11 @@ export function createExchanges(
 ) {
   const { incarnation } = options;
   const doctorSettings = { ...settings, run: host.run };
-  const self = (): PrecheckingNode => {
+  const self = (): PrecheckingNode & { name: string } => {
     const { cluster } = node();
-    return { selfId: cluster?.selfId ?? null, isWitness: cluster !== null && isIdleWitness(cluster) };
+    if (cluster === null) return { selfId: null, isWitness: false, name: '' };
+    const { selfId, electorate } = cluster;
+    return { selfId, isWitness: isIdleWitness(cluster), name: nodeName(electorate, selfId) };
   };
   return {
     doctor: clusterDoctor(doctorSettings),

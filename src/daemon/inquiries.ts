@@ -18,14 +18,14 @@ export function createInquiries(
   run: CommandRunner,
   incarnation: string,
   clock: Clock,
-  self: () => PrecheckingNode,
+  self: () => PrecheckingNode & { readonly name: string },
   links: Pick<HostMigrationLinks, 'testNow'>,
   rebootHost: RebootHost,
 ): Inquiries {
   const examine = async (question: HostQuestion): Promise<readonly Sighting[]> => {
     if (question.kind === 'vms') return (await drivers.get('vm')?.vms?.sightingsOf(question.vms)) ?? [];
     if (question.kind === 'precheck') return precheckHere(drivers, question.resources, self());
-    if (question.kind === 'reboot') return surveyHere(rebootHost);
+    if (question.kind === 'reboot') return surveyHere(rebootHost, self().name, clock);
     if (question.kind === 'migration-links')
       return (await links.testNow()).map(({ node, reason }) => ({ about: node, problem: reason }));
     const { path, clusterName } = question;

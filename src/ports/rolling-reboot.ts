@@ -36,6 +36,8 @@ export interface RebootHost {
   readonly askOkToStop?: (node: string) => Promise<Problem | null>;
   /** Runs the programs one after another. Resolves with the first failure; null if there is none. */
   runHook(run: HookRun): Promise<Problem | null>;
+  /** Resolves once no program of `runHook` is running, even one that an earlier agent has started. */
+  hooksEnded(): Promise<unknown>;
   /** Resolves once this node's report has fresh results. */
   testMigrationLinks(): Promise<unknown>;
   /** Has the operating system reboot. Resolves with why it does not; null once it has agreed. */

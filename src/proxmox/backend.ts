@@ -9,6 +9,7 @@ import type { LocalNode } from '../core/node/local-node.js';
 import { type Problem, prefixed, problem } from '../core/problem.js';
 import type { ProxmoxReport, SharedStorage } from '../core/protocol/messages.js';
 import type { ClusterState } from '../core/state/cluster-state.js';
+import { activeReboot, rebootCommand } from '../core/state/rolling-reboot.js';
 import { list } from '../core/text.js';
 import { LastWrites } from '../host/drivers/last-writes.js';
 import { DiskReads } from '../host/storage/disk-reads.js';
@@ -166,6 +167,10 @@ export class ProxmoxBackend implements ProxmoxControl {
 
   async giveBack(user: string): Promise<ProxmoxStatus> {
     this.#refuseWithoutQuorum();
+    if (activeReboot(this.#agent.node.log.committed) !== undefined) {
+      const cause = 'nothing was changed, because a rolling reboot is in progress';
+      throw new HoldfastError('HF_BUSY', problem(cause, `wait for its end, or run '${rebootCommand.cancel}'`));
+    }
     const own = Object.keys(this.#agent.node.log.committed.services).filter((sid) => !isGuest(sid));
     if (own.length > 0) {
       const cause = `Proxmox VE's HA manager cannot take ${list(own)}, and needs the watchdog`;

@@ -171,6 +171,18 @@ t.test('a new agent waits for the program that the old one has started, and take
   t.same(calls(), ['ran']);
 });
 
+t.test('any agent can wait for the end of a program', async (t) => {
+  const { path, script, runHook, agent, untilExists } = host(t);
+  await agent().hooksEnded();
+  script('before-reboot.d/upgrade', untilReleased);
+  const running = runHook();
+  await untilExists('started');
+  const ended = agent().hooksEnded();
+  t.equal(await Promise.race([ended, sleep(300, 'waits')]), 'waits');
+  rmSync(path('started'));
+  await Promise.all([running, ended]);
+});
+
 t.test('a daemon that a program leaves behind holds up nothing', async (t) => {
   const { script, runHook, calls } = host(t);
   script('before-reboot.d/a', ': >alive; while [ -e alive ]; do sleep 0.1; done &');

@@ -27,7 +27,7 @@ export const rollingRebootBugs: Readonly<Record<string, Bug>> = {
     replacement: 'state.rollingReboot = { ...run, ...present };',
   },
   'reboot-ignores-pause': {
-    flaw: 'A node goes on with its turn while the run is paused.',
+    flaw: 'A node continues its turn while the run is paused.',
     file: 'src/agent/rolling-reboot/reporter.ts',
     code: 'run === undefined || run.pause !== null ||',
     replacement: 'run === undefined ||',
@@ -35,8 +35,8 @@ export const rollingRebootBugs: Readonly<Record<string, Bug>> = {
   'reboot-ignores-resources': {
     flaw: 'A node reboots without the verdict on a power-off, and so with a VM that has failed to leave.',
     file: turn,
-    code: 'last = may === null ? waiting(answer) : may ? unmanagedGuests(context, status) : refused(problem(answer));',
-    replacement: 'last = unmanagedGuests(context, status);',
+    code: 'last = may ? (unmanagedGuests(context, status) ?? doubt()) : no;',
+    replacement: 'last = unmanagedGuests(context, status) ?? doubt();',
   },
   'reboot-ignores-hooks': {
     flaw: 'The no of an ok-to-stop hook counts as a yes.',

@@ -12,7 +12,7 @@ import type { Checks } from '../checks.js';
 import type { AgentLog } from '../event-log.js';
 import type { AgentLoop } from '../loop.js';
 import { OkToStopWatch } from './ok-to-stop.js';
-import { cleanup, type Task, type TurnContext, tasks } from './turn.js';
+import { cleanup, leftoverHooks, type Task, type TurnContext, tasks } from './turn.js';
 
 export interface RebootPorts {
   readonly host: RebootHost;
@@ -92,7 +92,8 @@ export class RebootReporter {
     if (log.committed.rollingReboot?.cleanupIds.includes(selfId)) return cleanup;
     const run = activeReboot(log.committed);
     if (run === undefined || run.pause !== null || run.phase === 'refilling') return null;
-    return currentNodeId(run) === selfId && expectedBoot(run, selfId) === options.bootId ? tasks[run.phase] : null;
+    if (currentNodeId(run) !== selfId) return run.leftIds.includes(selfId) ? leftoverHooks : null;
+    return expectedBoot(run, selfId) === options.bootId ? tasks[run.phase] : null;
   }
 
   #context(cluster: ClusterPart): Omit<TurnContext, 'run' | 'signal'> {

@@ -3,17 +3,19 @@
  * what it still waits for. The manager decides what follows from that.
  */
 
+import { sentenceOn } from '../../core/explain/blocked.js';
 import { playTurn, restartsText } from '../../core/explain/rolling-reboot.js';
 import { lastIndex } from '../../core/log/log.js';
 import { hasCaughtUp } from '../../core/log/replica.js';
 import type { ManagerInput } from '../../core/manager/input.js';
-import { missingNode } from '../../core/manager/rolling-reboot/waits.js';
+import { leftoverHook, missingNode, unsettledResources } from '../../core/manager/rolling-reboot/waits.js';
+import { Round } from '../../core/manager/round.js';
 import type { LocalNode } from '../../core/node/local-node.js';
 import { hasCurrentView } from '../../core/node/members.js';
-import { type Problem, problem } from '../../core/problem.js';
+import { type Problem, problem, withoutRemedy } from '../../core/problem.js';
 import type { OkToStop, RebootAnswer } from '../../core/protocol/rolling-reboot.js';
 import { activeReboot, type RollingReboot, type TurnPhase } from '../../core/state/rolling-reboot.js';
-import { counted } from '../../core/text.js';
+import { counted, durationText } from '../../core/text.js';
 import type { Clock } from '../../ports/clock.js';
 import type { HookRun, RebootHost } from '../../ports/rolling-reboot.js';
 import type { StatusReport } from '../../status/report.js';
@@ -114,8 +116,14 @@ function* obstacleSteps(context: TurnContext): Generator<undefined, Wait> {
   return refused(problem(restarts, 'fix that, or cancel the run and start another with --allow-restart'));
 }
 
-function unmanagedGuests({ name, run }: TurnContext, { nodes }: StatusReport): Wait {
-  const guests = nodes.find((node) => node.name === name)?.otherGuests ?? 0;
+function unmanagedGuests({ name, run, node }: TurnContext, { nodes }: StatusReport): Wait {
+  // Such an agent does not see the guests.
+  if (node.options.isObserving)
+    return {
+      kind: 'failed',
+      problem: problem(`Holdfast only observes on ${name}`, "run 'holdfast proxmox take-over'"),
+    };
+  const guests = nodes.find((each) => each.name === name)?.otherGuests ?? 0;
   if (guests === 0 || run.stopsUnmanaged) return null;
   return refused(
     problem(`the reboot of ${name} would stop ${counted(guests, 'unmanaged guest')}`, 'stop or move them'),
@@ -130,7 +138,7 @@ const statusGapPerResourceMs = 1;
 const stallMs = 2_000;
 
 /** Waits for a yes, and then until every other node has been heard, because the log shows a loss only after seconds. */
-function verdict(context: TurnContext): Task {
+function verdict(context: TurnContext, doubt: Task = () => null): Task {
   const { clock, name } = context;
   let [last, dueMs] = [waiting(`${name} is being evacuated`), 0];
   let yesSinceMs: number | null = null;
@@ -145,18 +153,25 @@ function verdict(context: TurnContext): Task {
     dueMs = nowMs + status.services.length * statusGapPerResourceMs;
     yesSinceMs = maySwitchOff(status, name).maySwitchOff === true ? (yesSinceMs ?? nowMs) : null;
     const { maySwitchOff: may, answer } = maySwitchOff(status, name, status.wallMs - (nowMs - (yesSinceMs ?? nowMs)));
-    last = may === null ? waiting(answer) : may ? unmanagedGuests(context, status) : refused(problem(answer));
+    const no = may === null ? waiting(answer) : refused(refusalOf(status, name, answer));
+    last = may ? (unmanagedGuests(context, status) ?? doubt()) : no;
     return last;
   };
+}
+
+/** The verdict's own sentence tells an operator not to power the node off, which is no cause of a pause. */
+function refusalOf(status: StatusReport, name: string, answer: string): Problem {
+  const stuck = status.nodes.find((node) => node.name === name)?.staying.find(({ remedy }) => remedy !== undefined);
+  return stuck === undefined ? problem(whyNeeded(status, name) ?? answer) : sentenceOn(stuck, name);
 }
 
 /** The only place that reboots a node. Its caller has made sure that the committed record names this boot. */
 function reboot(context: TurnContext): Task {
   const { name, host } = context;
-  const mayGoDown = verdict(context);
+  const mayGoDown = verdict(context, () => lastDoubt(context));
   let outcome: Wait = null;
   return () => {
-    const wait = outcome ?? mayGoDown() ?? lastDoubt(context);
+    const wait = outcome ?? mayGoDown();
     if (wait !== null) return wait;
     outcome = waiting(`${name} has not gone down for its reboot yet`);
     context.log('this node is rebooting, because it is its turn in the rolling reboot');
@@ -176,8 +191,10 @@ function lastDoubt({ node, name, input, okToStop }: TurnContext): Wait {
     return waiting(`${name} is catching up with the log`);
   // The status may still have the answer from before this step.
   if ((okToStop()?.answer ?? 'yes') !== 'yes') return waiting(`${name} is asking its ok-to-stop hooks`);
-  const missing = missingNode(input(), run);
-  return missing && waiting(missing.problem.text);
+  const round = new Round(input());
+  const wait =
+    missingNode(round.input, run) ?? leftoverHook(round, run, cluster.selfId) ?? unsettledResources(round, run);
+  return wait && waiting(wait.problem.text);
 }
 
 // ---- hooks and checks ----
@@ -196,20 +213,39 @@ function hook(context: TurnContext, name: HookRun['hook'], attempt = `${context.
   return () => wait;
 }
 
+export function leftoverHooks({ host, name }: TurnContext): Task {
+  let wait = waiting(`${name} is waiting for a hook to end`);
+  void host.hooksEnded().then(() => {
+    wait = null;
+  });
+  return () => wait;
+}
+
 const cleanupGapMs = 60_000;
+/** After this, a hook that is still running is reported, because it blocks the next run. */
+const longestCleanupMs = 600_000;
 
 /** Runs the after-run hooks until they succeed. No operator resumes a run that has ended. */
 export function cleanup(context: TurnContext): Task {
   const { clock } = context;
-  const begin = (): Task => hook(context, 'after-run', `${Math.round(clock.bootMs())}`);
+  const begin = () => ({ atMs: clock.bootMs(), task: hook(context, 'after-run', `${Math.round(clock.bootMs())}`) });
+  const failure = (cause: string, remedy: string): Wait => ({ kind: 'failed', problem: problem(cause, remedy) });
   let attempt = begin();
   let failed: { readonly wait: Wait; readonly retryMs: number } | null = null;
   return () => {
-    const wait = attempt();
-    if (wait?.kind !== 'failed') return wait && (failed?.wait ?? wait);
-    if (failed?.wait !== wait) failed = { wait, retryMs: clock.bootMs() + cleanupGapMs };
+    const wait = attempt.task();
+    if (wait === null) return null;
+    const { problem: found } = wait;
+    if (wait.kind !== 'failed') {
+      if (clock.bootMs() - attempt.atMs < longestCleanupMs) return failed?.wait ?? wait;
+      return failure(`after ${durationText(longestCleanupMs)}, ${found.text}`, 'wait for it, or end its process there');
+    }
+    if (failed === null || failed.retryMs <= attempt.atMs) {
+      const wait = failure(withoutRemedy(found), `${found.remedy ?? 'fix that'}; it is retried every minute`);
+      failed = { wait, retryMs: clock.bootMs() + cleanupGapMs };
+    }
     if (clock.bootMs() >= failed.retryMs) attempt = begin();
-    return wait;
+    return failed.wait;
   };
 }
 

@@ -75,13 +75,15 @@ export function needLines({ nodes }: StatusReport): string[] {
 }
 
 export function renderRun(run: RollingRebootStatus, paint: Paint): string[] {
-  const rows = run.nodes.map(({ name, state }) => [printable(name), state === 'current' ? run.phase : state]);
+  const current = run.pause === null ? run.phase : `paused in the phase '${run.phase}'`;
+  const rows = run.nodes.map(({ name, state }) => [printable(name), state === 'current' ? current : state]);
   return [progressLine(run), '', ...table(['NODE', 'STATE'], rows, paint), ...openLines(run, paint)];
 }
 
 /** What an operator has to do, or to know. */
 export function openLines({ pause, leftInMaintenance: left, cleanups }: RollingRebootStatus, paint: Paint): string[] {
   const warning = (text: string): string => `${paint('notable', 'WARNING:')} ${printable(text)}`;
+  const busy = cleanups.flatMap(({ node, isOnline, problem }) => (isOnline && problem === null ? node : []));
   const absent = cleanups.flatMap(({ node, isOnline }) => (isOnline ? [] : node));
   const lines = [
     ...(pause === null
@@ -89,6 +91,7 @@ export function openLines({ pause, leftInMaintenance: left, cleanups }: RollingR
       : [printable(`${capitalized(withoutRemedy(pause))}.`), printable(`Remedy: ${pause.remedy}`)]),
     ...left.map((node) => warning(leftInMaintenance(node).text)),
     ...cleanups.flatMap(({ problem }) => (problem === null ? [] : warning(problem))),
+    ...(busy.length === 0 ? [] : [printable(`The after-run hooks of ${list(busy)} have not ended yet.`)]),
     ...(absent.length === 0
       ? []
       : [printable(`The after-run hooks of ${list(absent)} run once the agent there is back.`)]),

@@ -2,11 +2,11 @@
 
 import { type PlayedReboot, playRest, restartsText } from '../../core/explain/rolling-reboot.js';
 import type { ManagerInput } from '../../core/manager/input.js';
-import { missingNode } from '../../core/manager/rolling-reboot/waits.js';
+import { isAboutToReboot, missingNode } from '../../core/manager/rolling-reboot/waits.js';
 import { withoutRemedy } from '../../core/problem.js';
 import type { ClusterState } from '../../core/state/cluster-state.js';
 import { nodeName } from '../../core/state/electorate.js';
-import { type ActiveReboot, activeReboot, currentNodeId } from '../../core/state/rolling-reboot.js';
+import { type ActiveReboot, activeReboot, currentNodeId, expectedBoot } from '../../core/state/rolling-reboot.js';
 import { leftInMaintenance } from '../../status/rolling-reboot/report.js';
 import { managerInputOf } from '../controlled-agent.js';
 import { fulfilled, type PlannedChange, planned, type RowContext } from './planned-change.js';
@@ -24,16 +24,40 @@ export async function planRebootResume(context: RowContext, skips: boolean): Pro
   const command = { type: 'rolling-reboot-resume', skips } as const;
   const after = stateAfter(state, command);
   if (activeReboot(state)?.pause === null) return fulfilled('', command);
-  const warnings = [...(skips ? stillUnderWay(state, after) : []), ...downWarnings(after)];
+  const input = { ...managerInputOf(agent), state: after };
+  const ofTurn = skips ? [...stillUnderWay(state, after), ...staysDown(state, input)] : rebootsAgain(state);
+  const warnings = [...ofTurn, ...downWarnings(after)];
   const run = activeReboot(after);
   if (run === undefined) return planned('', command, warnings);
-  const input = { ...managerInputOf(agent), state: after };
   const { played, end } = foreseeableRest(input, run);
   const turns = plannedTurns(input, played, await surveys(context, []));
   return {
-    ...planned('', command, end === null ? warnings : [...warnings, `the plan ends here, because ${end}`]),
+    ...planned(
+      '',
+      command,
+      end === null || context.isReal ? warnings : [...warnings, `the plan ends here, because ${end}`],
+    ),
     preview: previewOf(after, played, { turns, refill: played.refill, omitted: [] }),
   };
+}
+
+function currentNode(state: ClusterState) {
+  const run = activeReboot(state);
+  const node = run && state.nodes[currentNodeId(run) ?? 0];
+  return run && node && { run, node };
+}
+
+function staysDown(before: ClusterState, { state, members }: ManagerInput): string[] {
+  const skipped = currentNode(before)?.node;
+  if (skipped === undefined || members.has(skipped.nodeId) || currentNode(state) === undefined) return [];
+  return [`${skipped.name} is down, so two nodes will be down at a time, and its fault may strike the next one too`];
+}
+
+function rebootsAgain(state: ClusterState): string[] {
+  const { run, node } = currentNode(state) ?? {};
+  if (!run || !node || run.phase === 'rebooting' || run.phase === 'checking') return [];
+  if (expectedBoot(run, node.nodeId) === node.bootId) return [];
+  return [`${node.name} has rebooted by other means, and reboots again in its turn, unless you skip it`];
 }
 
 /** `end` says why the run would wait or pause after the turns that are returned; null if it would be complete. */
@@ -47,7 +71,7 @@ function foreseeableRest(input: ManagerInput, run: ActiveReboot): { played: Play
   const missing = missingNode(input, run);
   if (missing !== null) return cut(0, withoutRemedy(missing.problem));
   // Its reports after the reboot decide what can move to it.
-  if (nodeId !== null && (run.phase === 'checking' || run.phase === 'rebooting'))
+  if (nodeId !== null && (run.phase === 'checking' || (run.phase === 'rebooting' && !isAboutToReboot(input, run))))
     return cut(0, `${nodeName(input.electorate, nodeId)} has to be back and fit before the next node begins`);
   for (const [at, { obstacle, unaccepted }] of played.turns.entries()) {
     const cause = obstacle?.text ?? restartsText(unaccepted);
@@ -64,15 +88,15 @@ export function planRebootCancel({ state }: RowContext): PlannedChange {
 
 /** Returns what the command cannot call back in the current turn, and the maintenance that it leaves. */
 function stillUnderWay(before: ClusterState, after: ClusterState): string[] {
-  const run = activeReboot(before);
-  const current = run && after.nodes[currentNodeId(run) ?? 0];
+  const { run, node } = currentNode(before) ?? {};
+  const current = node && after.nodes[node.nodeId];
   if (run === undefined || current === undefined) return [];
   const { name, nodeId, maintenance } = current;
   const isLeft = after.rollingReboot?.leftIds.includes(nodeId);
   const isRunning = run.pause === null;
   return [
     run.phase === 'evacuating' && maintenance && `${name} stays in maintenance, so its resources keep leaving it`,
-    run.phase === 'preparing' && isRunning && `a hook that has started on ${name} is left to finish`,
+    run.phase === 'preparing' && `a hook that is still running on ${name} is left to finish, before any node reboots`,
     run.phase === 'rebooting' && isRunning && `${name} may have begun its reboot already`,
     isLeft && leftInMaintenance(name).text,
   ].filter((each) => typeof each === 'string');

@@ -66,10 +66,20 @@ export async function planRollingReboot(context: RowContext, body: RebootBody): 
   refuseHarm(played, nodes);
   const turns = plannedTurns(input, played, surveyOf);
   return {
-    ...planned('', command, downWarnings(played.forecast.state)),
+    ...planned('', command, [
+      ...nodes.flatMap((each) => cautions(each, surveyOf(each))),
+      ...downWarnings(played.forecast.state),
+    ]),
     preview: previewOf(input.state, played, { turns, refill: played.refill, omitted }),
     alsoAgreed: turns.map(({ node, hooks, unmanagedGuests }, at) => `${at} ${node} ${unmanagedGuests} ${hooks}`),
   };
+}
+
+function cautions({ name, maintenance }: NodeRecord, { refusal }: Survey): string[] {
+  return [
+    refusal !== null && `${name} would wait for its reboot, because at the moment ${refusal}`,
+    maintenance && `${name} is in maintenance, and stays in it after its turn`,
+  ].filter((each) => typeof each === 'string');
 }
 
 export function plannedTurns(
@@ -149,7 +159,7 @@ export async function surveys({ hosts, agent }: RowContext, chosen: readonly Nod
 }
 
 function refuseUnready(
-  { state, mayGoDown }: RowContext,
+  { state, mayGoDown, nodeNames }: RowContext,
   { loads }: ManagerInput,
   { nodeId, name }: NodeRecord,
   { faults: [fault] }: Survey,
@@ -157,8 +167,11 @@ function refuseUnready(
 ): void {
   if (fault !== undefined) throw refusal(`on ${name}, ${fault}`);
   const prospect = mayGoDown([nodeId]);
-  if (prospect?.isSafe === false && Object.values(state.services).some(({ state }) => mayRun(state)))
-    throw refusal(`without ${name}, ${consequenceOf(prospect)}`, 'bring back the missing nodes, or add a witness');
+  if (prospect?.isSafe === false && Object.values(state.services).some(({ state }) => mayRun(state))) {
+    if (nodeNames.length === 1) throw refusal(`${name} is the only node`, "run 'systemctl reboot' there");
+    const remedy = nodeNames.length === 2 ? 'add a witness or a quorum device' : 'bring back the missing votes';
+    throw refusal(`without ${name}, ${consequenceOf(prospect)}`, remedy);
+  }
   const guests = loads.get(nodeId)?.otherGuests ?? 0;
   if (guests === 0 || stopsUnmanaged) return;
   const cause = `the reboot of ${name} would stop ${counted(guests, 'unmanaged guest')}`;

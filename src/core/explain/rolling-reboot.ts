@@ -79,12 +79,13 @@ function* turnSteps(forecast: Forecast, request: RebootRequest): Generator<undef
   const run = activeReboot(state);
   const nodeId = (run && currentNodeId(run)) ?? 0;
   const hasBegun = run?.phase !== 'waiting';
-  if (!hasBegun) yield* forecast.settle();
+  // The moves away from a node that is already in maintenance belong to its turn.
+  if (!hasBegun && !state.nodes[nodeId]?.maintenance) yield* forecast.settle();
   const from = forecast.moves.length;
   const wereRunning = Object.values(state.services).flatMap(({ sid, running }) => (running ? sid : []));
   if (!hasBegun) completePhase(forecast);
   yield* forecast.settle();
-  const obstacle = obstacleOf(new Round(forecast.input()), nodeId, wereRunning);
+  const obstacle = obstacleOf(forecast, nodeId, wereRunning);
   while (obstacle === null && activeReboot(state)?.position === run?.position) completePhase(forecast);
   // After the last turn, the failbacks count among the moves that end the run.
   if (obstacle === null && activeReboot(state)?.phase === 'waiting') yield* forecast.settle();
@@ -102,10 +103,16 @@ function movesSince({ moves }: Forecast, from: number): PreviewedMove[] {
   return moves.slice(from).map(({ isDelayed: _, ...move }) => move);
 }
 
-function obstacleOf(round: Round, nodeId: number, wereRunning: readonly string[]): Problem | null {
+function obstacleOf(forecast: Forecast, nodeId: number, wereRunning: readonly string[]): Problem | null {
+  const round = new Round(forecast.input());
   const name = round.nameOf(nodeId);
   const blocked = blockedResources(round).get(nodeId) ?? [];
   const first = blocked.find(({ remedy }) => remedy !== undefined) ?? blocked[0];
+  const failure = forecast.failedMigrations.get(first?.sid ?? '');
+  if (first !== undefined && failure !== undefined && round.state.services[first.sid]?.onMigrateFailure === 'wait') {
+    const cause = `${first.sid} cannot migrate live (${failure}), and its settings forbid a restart`;
+    return problem(cause, `fix that, or run 'holdfast set ${first.sid} --on-migrate-failure announced' first`);
+  }
   if (first?.remedy !== undefined) return sentenceOn(first, name);
   if (first !== undefined) return problem(`${first.sid} cannot leave ${name} yet, because ${first.reason}`);
   const left = resourcesOf(round.input).find((each) => each.nodeId === nodeId && mayRun(each.state));

@@ -112,6 +112,13 @@ export class HostReboot implements RebootHost {
       : problem(`the ${hook} hook ${name} has failed (${failure})`, `see ${stem}.log there`);
   }
 
+  hooksEnded(): Promise<unknown> {
+    const { logDirectory, run } = this.#options;
+    // It fails at once if the directory does not exist, and then no program has ever run.
+    const call = { name: 'hooks', file: 'flock', args: [join(logDirectory, 'lock'), 'true'], timeoutMs: unlimitedMs };
+    return runProgram(call, run).catch(() => undefined);
+  }
+
   testMigrationLinks(): Promise<unknown> {
     return this.#options.testMigrationLinks().catch(() => undefined);
   }

@@ -119,6 +119,8 @@ const harmless: ReadonlySet<Command['type']> = new Set([
   'options-set',
   // What was left of an earlier take-over may have to be cleared.
   'resource-remove',
+  'rolling-reboot-pause',
+  'rolling-reboot-cancel',
   'node-fenced',
   'quorum-forced',
 ]);

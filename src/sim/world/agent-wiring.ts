@@ -235,7 +235,7 @@ export class AgentWiring {
     });
     const examine = async (question: HostQuestion) => {
       this.#world.settle();
-      if (question.kind === 'reboot') return surveyHere(rebootHost);
+      if (question.kind === 'reboot') return surveyHere(rebootHost, this.#host.name, inLoop);
       return question.kind === 'precheck'
         ? precheckHere(drivers, question.resources, {
             selfId: nodeId,

@@ -57,6 +57,10 @@ export class SimRebootHost {
         this.hooks['before-reboot'] ? [{ hook: 'before-reboot', name: program, fault: null }] : [],
       ...(this.refusal !== undefined && { askOkToStop: () => answer(refusal) }),
       runHook: (run) => new Promise((resolve) => this.#inTurn(() => this.#run(run, process, resolve))),
+      hooksEnded: () =>
+        new Promise((resolve) =>
+          this.#inTurn(() => process.after(0, () => this.#end(() => process.deliver(() => resolve(null))))),
+        ),
       testMigrationLinks: () => answer(() => undefined),
       reboot: () => {
         process.tell('reboot');
@@ -68,6 +72,12 @@ export class SimRebootHost {
 
   #inTurn(job: () => void): void {
     if (this.#queue.push(job) === 1) job();
+  }
+
+  #end(tell: () => void): void {
+    tell();
+    this.#queue.shift();
+    this.#queue[0]?.();
   }
 
   #run(
@@ -86,11 +96,8 @@ export class SimRebootHost {
     process.after(isKnown ? 0 : (own?.tookMs ?? 0), () => {
       this.#results.set(hook, { key, attempt, fails });
       if (hook === 'after-run' && !fails) process.tell('cleaned');
-      process.deliver(() =>
-        resolve(fails ? problem(`on ${node}, the ${hook} hook ${program} has failed`, 'fix it') : null),
-      );
-      this.#queue.shift();
-      this.#queue[0]?.();
+      const failure = fails ? problem(`on ${node}, the ${hook} hook ${program} has failed`, 'fix it') : null;
+      this.#end(() => process.deliver(() => resolve(failure)));
     });
   }
 }

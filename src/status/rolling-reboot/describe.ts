@@ -1,6 +1,8 @@
 /** Describes a rolling reboot, for the status, `holdfast cluster reboot`, the page and the warnings. */
 
+import type { ManagerInput } from '../../core/manager/input.js';
 import { waitOf } from '../../core/manager/rolling-reboot/phases.js';
+import { isAboutToReboot } from '../../core/manager/rolling-reboot/waits.js';
 import type { Round } from '../../core/manager/round.js';
 import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
 import { type Problem, problem, withoutRemedy } from '../../core/problem.js';
@@ -38,7 +40,7 @@ export function rollingRebootStatus(round: Round): RollingRebootStatus | null {
     phase: run.phase,
     node: currentId == null ? null : nameIn(state, currentId),
     nodes,
-    summary: active === undefined ? outcomeOf(run, nodes) : progressOf(state, active),
+    summary: active === undefined ? outcomeOf(run, nodes) : progressOf(round.input, active),
     waitsFor: wait === null || isObvious ? null : withoutRemedy(wait.problem),
     pause: active?.pause
       ? { ...pauseOf(state, active), by: active.pause.by, fix: reasonOf(active)?.remedy ?? null }
@@ -65,10 +67,11 @@ const doing: Readonly<Record<ActivePhase, (node: string) => string>> = {
   refilling: () => 'all turns are over, and the nodes are getting their resources back',
 };
 
-function progressOf(state: ClusterState, run: ActiveReboot): string {
+function progressOf(input: ManagerInput, run: ActiveReboot): string {
   const nodeId = currentNodeId(run);
   const turn = nodeId === null ? '' : ` (node ${run.position + 1} of ${run.nodeIds.length})`;
-  const name = nameIn(state, nodeId ?? 0);
+  const name = nameIn(input.state, nodeId ?? 0);
+  if (run.pause === null && isAboutToReboot(input, run)) return `${name} is about to reboot${turn}`;
   if (run.pause === null) return doing[run.phase](name) + turn;
   return `the rolling reboot is paused ${nodeId === null ? 'after the last node' : `at ${name}`}${turn}`;
 }
@@ -76,11 +79,14 @@ function progressOf(state: ClusterState, run: ActiveReboot): string {
 function outcomeOf({ phase }: RollingReboot, nodes: RollingRebootStatus['nodes']): string {
   const named = (wanted: string): string[] => nodes.flatMap(({ name, state }) => (state === wanted ? name : []));
   const [done, skipped] = [named('done'), named('skipped')];
-  const rebooted = done.length === 0 ? 'no node' : list(done);
   if (phase === 'cancelled')
     return `the rolling reboot was cancelled after ${done.length} of ${counted(nodes.length, 'node')}`;
-  const except = skipped.length === 0 ? '' : `, and ${list(skipped)} ${plural(skipped.length, 'was', 'were')} skipped`;
-  return `the rolling reboot is complete: ${rebooted} ${plural(done.length || 1, 'has', 'have')} rebooted${except}`;
+  // A node may have rebooted before its turn was skipped.
+  const parts = [
+    done.length > 0 && `${list(done)} ${plural(done.length, 'has', 'have')} rebooted`,
+    skipped.length > 0 && `an operator has cut short the turn of ${list(skipped)}`,
+  ];
+  return `the rolling reboot is complete: ${parts.filter(Boolean).join(', and ')}`;
 }
 
 function reasonOf({ pause }: ActiveReboot): Problem | null {
@@ -122,8 +128,6 @@ export function cleanupWarnings({ peers }: ClusterPart, { committed }: LocalNode
   const { rollingReboot: run } = committed;
   return (run?.cleanupIds ?? []).flatMap((nodeId) => {
     const failure = run && cleanupFailure(run, peers.get(nodeId)?.load);
-    if (failure == null) return [];
-    const remedy = `${failure.remedy ?? 'fix that'}; it is retried every minute`;
-    return { ...problem(withoutRemedy(failure), remedy), node: nameIn(committed, nodeId) };
+    return failure == null ? [] : { ...failure, node: nameIn(committed, nodeId) };
   });
 }

@@ -250,3 +250,73 @@ for (const command of [
     t.ok(codesOn(cluster.world, 1).includes('reboot-paused'));
   });
 }
+
+t.test('no node reboots while a skipped node is still running its hook', async (t) => {
+  const cluster = await RebootedCluster.start({ prepare: withHooks });
+  cluster.world.node(2).rebootHost.hooks['before-reboot'] = { tookMs: 600_000 };
+  await cluster.ask('', inOrder);
+  await cluster.reaches('preparing');
+  await cluster.world.runFor(5_000);
+  await cluster.ask('/pause');
+  t.match(await cluster.ask('/resume', { skip: true }), [/hook that is still running on node2/]);
+  await cluster.world.runFor(500_000);
+  t.match(cluster.status, { phase: 'waiting', waitsFor: /node2 may still be running a hook/ });
+  t.ok(await cluster.reaches('done'));
+  t.same(cluster.reboots, [1, 0, 1]);
+});
+
+t.test('a node that may reboot does not while a resource is down', async (t) => {
+  const cluster = await RebootedCluster.start({ prepare: withHooks });
+  const { world } = cluster;
+  const { rebootHost } = world.node(2);
+  const refuse = () => Object.assign(rebootHost, { refusal: 'busy' });
+  rebootHost.hooks['before-reboot'] = { tookMs: 20_000, onStart: () => void world.after(19_900, refuse) };
+  await cluster.ask('', inOrder);
+  await cluster.reaches('rebooting');
+  await world.runFor(10_000);
+  t.match(cluster.status, { summary: /^node2 is about to reboot/ });
+  world.setBehaviour('ocf:broken', { fault: ({ operation }) => (operation === 'start' ? { kind: 'fail' } : null) });
+  await cluster.submit(add('ocf:broken'));
+  rebootHost.refusal = null;
+  t.match(await cluster.pauses(900), /ocf:broken is in the error state/);
+  t.same(cluster.reboots, [0, 0, 0]);
+});
+
+t.test('a node that has not come back keeps the next run from starting, until an operator accepts that', async (t) => {
+  const cluster = await RebootedCluster.start({ nodes: 5 });
+  await cluster.ask('', inOrder);
+  const node = cluster.world.node(2);
+  await within(cluster.world, 300, () => !node.up);
+  await within(cluster.world, 60, () => node.up);
+  node.powerOff();
+  await cluster.pauses(1_900);
+  t.match((await cluster.preview({ skip: true }, '/resume')).warnings, [
+    /stays in maintenance/,
+    /two nodes will be down/,
+  ]);
+  await cluster.ask('/cancel');
+  await cluster.world.runFor(10_000);
+  await t.rejects(cluster.ask(''), /node2 is unreachable.*maintenance enable node2/);
+  await cluster.submit({ type: 'node-maintenance', nodeId: 2, enabled: true });
+  await cluster.ask('');
+  t.ok(await cluster.reaches('done'));
+});
+
+t.test('an after-run hook that hangs is reported', async (t) => {
+  const cluster = await RebootedCluster.start({ resources: [] });
+  cluster.world.node(3).rebootHost.hooks['after-run'] = { tookMs: 3_600_000 };
+  await cluster.ask('', { nodes: ['node2'] });
+  await cluster.reaches('done');
+  await cluster.world.runFor(610_000);
+  t.match(cluster.status?.cleanups, [{ node: 'node3', problem: /after 10 min, node3 is running its after-run hook/ }]);
+  t.ok(codesOn(cluster.world, 1).includes('reboot-cleanup-failed'));
+});
+
+t.test('an agent that only observes, and so sees no guests, does not reboot its node', async (t) => {
+  const cluster = await RebootedCluster.start({ resources: [], prepare: withHooks });
+  await cluster.ask('', inOrder);
+  await cluster.reaches('preparing');
+  Object.assign(cluster.world.node(2).agent?.node.options ?? {}, { isObserving: true });
+  t.match(await cluster.pauses(120), /only observes on node2/);
+  t.same(cluster.reboots, [0, 0, 0]);
+});

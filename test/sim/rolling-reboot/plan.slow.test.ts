@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import type { Preview } from '../../../src/core/explain/preview.js';
+import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { RebootedCluster, vms } from '../../fixtures/sim/rolling-reboot.js';
 import { statusOf } from '../../fixtures/sim/simulated-status.js';
@@ -177,4 +178,31 @@ t.test('the preview of a resumption ends where the run would wait', async (t) =>
   const preview = await cluster.preview({}, '/resume');
   t.same([orderOf(preview), preview.moves], [[], []]);
   t.match(preview.warnings, [/plan ends here, because node2 has to be back and fit/]);
+});
+
+t.test('the plan says which node would wait for its hooks, and which stays in maintenance', async (t) => {
+  const prepare = (world: World): void => void Object.assign(world.node(2).rebootHost, { refusal: 'no keyring' });
+  const cluster = await RebootedCluster.start({ prepare });
+  await cluster.submit({ type: 'node-maintenance', nodeId: 3, enabled: true });
+  const { warnings } = await cluster.preview({ nodes: ['node2', 'node3'] });
+  t.match(warnings, [/^node2 would wait for its reboot.*no keyring/, /^node3 is in maintenance, and stays in it/]);
+});
+
+t.test('the turn of a node that is in maintenance includes the moves that it still needs', async (t) => {
+  const cluster = await RebootedCluster.start({ resources: vms(3, 8) });
+  await cluster.ask('', { nodes: ['node2'] });
+  await cluster.reaches('evacuating');
+  await cluster.submit({ type: 'rolling-reboot-pause' });
+  const { rollingReboot: plan } = await cluster.preview({}, '/resume');
+  t.ok(plan?.turns[0]?.moves.some(({ from }) => from === 'node2'));
+});
+
+t.test('the refusal names the setting that forbids the restart of a VM', async (t) => {
+  const resources = [{ ...add('vm:11'), nodeId: 1, onMigrateFailure: 'wait' } as const];
+  const prepare = (world: World): void => void world.resources.traits.set('vm:11', { refusesMigration: true });
+  const cluster = await RebootedCluster.start({ resources, prepare, options: { hasChecks: true } });
+  await t.rejects(
+    cluster.preview({ allowRestart: 'all' }),
+    /vm:11 cannot migrate live.*--on-migrate-failure announced/,
+  );
 });

@@ -18,6 +18,7 @@ import { baselineOf, unfitness } from './fitness.js';
 import {
   answerOf,
   awaitedAnswer,
+  leftoverHook,
   minuteMs,
   missingNode,
   patienceMs,
@@ -40,7 +41,7 @@ const hourMs = 60 * minuteMs;
 /** agent/rolling-reboot/turn.ts has what the node does in each phase before it answers. */
 export const phases: Readonly<Record<ActivePhase, Phase>> = {
   // A backup, a resync of DRBD, a large migration or the recovery of Ceph may take hours.
-  waiting: { awaits: [unsettledResources, awaitedAnswer], limitMs: 6 * hourMs },
+  waiting: { awaits: [leftoverHook, unsettledResources, awaitedAnswer], limitMs: 6 * hourMs },
   evacuating: { awaits: [awaitedAnswer, unsettledResources, incompleteReports], limitMs: 6 * hourMs },
   preparing: { awaits: [awaitedAnswer, unsettledResources], limitMs: 2 * hourMs },
   // A server may test its memory for a quarter of an hour.
@@ -59,7 +60,7 @@ function nextBoot(round: Round, run: RollingReboot, nodeId: number): Wait | null
   const isOnline = record?.state === 'online' && record.bootId === heartbeat?.bootId;
   if (isOnline && record.bootId !== expectedBoot(run, nodeId)) return null;
   const away = waitFor('waiting', `${round.nameOf(nodeId)} is not back from its reboot`, 'check its console');
-  return (isOnline ? answerOf(round.input, run, nodeId)?.wait : null) ?? away;
+  return (isOnline ? (unsettledResources(round, run) ?? answerOf(round.input, run, nodeId)?.wait) : null) ?? away;
 }
 
 /** Returns what the run waits for; null if its phase is complete. A failure comes before all that may still end well. */

@@ -43,7 +43,10 @@ export function missingNode(input: ManagerInput, run: ActiveReboot): Wait | null
   if (currentId !== null && !isVoter(input.electorate, currentId))
     return waitFor('failed', `${input.state.nodes[currentId]?.name ?? 'a node'} is no longer part of the cluster`);
   const waits = input.electorate.nodes.flatMap(({ nodeId }) => {
-    const isExcused = nodeId === currentId ? run.phase === 'rebooting' : input.state.nodes[nodeId]?.maintenance;
+    // The kernel that has kept a node from returning must not reach the others without an operator's word.
+    const isUnexplained = run.leftIds.includes(nodeId) && !run.skippedIds.includes(nodeId);
+    const mayBeOff = input.state.nodes[nodeId]?.maintenance && !isUnexplained;
+    const isExcused = nodeId === currentId ? run.phase === 'rebooting' : mayBeOff;
     return (isExcused ? null : absenceOf(nodeId, input, run)) ?? [];
   });
   return waits.find(({ kind }) => kind === 'failed') ?? waits[0] ?? null;
@@ -70,6 +73,21 @@ function absenceOf(nodeId: number, { state, members, electorate }: ManagerInput,
   const hadResources = run.shares.some((each) => each.nodeId === nodeId && each.resources > 0);
   if (heartbeat.lrm.canRun || !hadResources || run.phase === 'checking') return null;
   return waitFor('refused', `${name} cannot run resources`, "see 'holdfast status' there");
+}
+
+/** True if the current node may reboot, and has not gone down yet. */
+export function isAboutToReboot({ members }: ManagerInput, run: ActiveReboot): boolean {
+  const nodeId = currentNodeId(run) ?? 0;
+  return run.phase === 'rebooting' && members.has(nodeId) && members.get(nodeId)?.bootId === expectedBoot(run, nodeId);
+}
+
+/** A turn that was broken off may have left a hook running. That may restart corosync, while the node's vote is counted on. */
+export function leftoverHook({ input }: Round, run: RollingReboot, currentId: number): Wait | null {
+  const isBusy = (nodeId: number): boolean => input.members.has(nodeId) && answerOf(input, run, nodeId)?.wait !== null;
+  const busyId = run.leftIds.find((nodeId) => nodeId !== currentId && isBusy(nodeId));
+  if (busyId === undefined) return null;
+  const cause = `${nodeName(input.electorate, busyId)} may still be running a hook from its last turn`;
+  return waitFor('waiting', cause, 'wait for it, or end its process there');
 }
 
 /** Returns the wait for the resources that ran at the request, and are moving or not ready now; null if there are none. */

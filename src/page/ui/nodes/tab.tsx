@@ -22,7 +22,10 @@ export function NodesTab() {
         {nodes.map((node) => {
           const { name } = node;
           // The run ends the maintenance of its node itself.
-          const [memory, action] = [memoryOf(node), !(node.maintenance && run?.node === name) && propose && maintenanceAction(node, propose)];
+          const [memory, action] = [
+            memoryOf(node),
+            !(node.maintenance && run?.node === name) && propose && maintenanceAction(node, propose),
+          ];
           return (
             <Tr key={name}>
               <Td>
