@@ -45,10 +45,12 @@ for (const path of changePaths)
     for (const variant of variants.reverse()) {
       const request = requests[path]({ sid: 'vm:1', otherSid: 'vm:2', node: 'node2', variant });
       await prepare(request);
+      if (path.startsWith('/v1/cluster/reboot/')) await send('/v1/cluster/reboot', { body: { nodes: ['node2'] } });
+      if (path === '/v1/cluster/reboot/resume') await send('/v1/cluster/reboot/pause', {});
       const first = await send(path, request);
       t.equal(first.status === 200, !inapplicable.test(path), JSON.stringify(first.body));
-      // A second restart after the end of the first is a change of its own.
-      if (!path.endsWith('/restart')) await world.runFor(60_000);
+      // A second restart or reboot after the end of the first is a change of its own.
+      if (!/\/(restart|reboot(\/resume)?)$/.test(path)) await world.runFor(60_000);
       const before = changes();
       const answers = [await send(path, request), await send(path, request, '?dry-run=1')];
       t.equal(changes(), before, 'nothing is committed');

@@ -25,6 +25,9 @@ export async function start(body: object, isConfirmed: boolean, options: ChangeO
   }
   const preview = await previewOf(path, body, options);
   if (dryRun) return showPreview(preview, json);
+  const isUnderWay = preview.unchanged && preview.rollingReboot === undefined;
+  if (isUnderWay && options.waitMs !== undefined) return follow({ ...options, waitMs: options.waitMs });
+  if (isUnderWay && !json) await printLines([`this rolling reboot is already in progress: ${following}`]);
   if (!json) await printLines(planLines(preview));
   if (!isConfirmed && !preview.unchanged) await requireYes('Start the rolling reboot?');
   const done = (): string => `the rolling reboot has started: ${following}`;

@@ -49,6 +49,7 @@ export async function planRollingReboot(context: RowContext, body: RebootBody): 
   const request = { acceptedRestarts: acceptedRestarts(state, body.allowRestart), stopsUnmanaged: body.stopUnmanaged };
   const commandFor = (nodes: readonly NodeRecord[]) =>
     ({ type: 'rolling-reboot-start', nodeIds: nodes.map(({ nodeId }) => nodeId), ...request }) as const;
+  if (isUnderWay(state, commandFor(chosen), body)) return fulfilled('', commandFor(chosen));
   // Older agents would drop the heartbeat that carries the question.
   const tooNew = agent.whyTooNew(commandFor(chosen));
   if (tooNew !== null) throw new HoldfastError('HF_CONFLICT', tooNew);
@@ -73,6 +74,16 @@ export async function planRollingReboot(context: RowContext, body: RebootBody): 
     preview: previewOf(input.state, played, { turns, refill: played.refill, omitted }),
     alsoAgreed: turns.map(({ node, hooks, unmanagedGuests }, at) => `${at} ${node} ${unmanagedGuests} ${hooks}`),
   };
+}
+
+/** True if the same request has started the run in progress. A paused run is not as requested, and so is refused. */
+function isUnderWay(state: ClusterState, request: RebootRequest, { nodes, ifNeeded }: RebootBody): boolean {
+  const run = activeReboot(state);
+  if (run?.pause !== null || run.stopsUnmanaged !== request.stopsUnmanaged) return false;
+  const isWithin = (some: readonly number[], all: readonly number[]): boolean => some.every((id) => all.includes(id));
+  const coversAll = ifNeeded || isWithin(request.nodeIds, run.nodeIds);
+  const hasNoOthers = nodes.length === 0 || isWithin(run.nodeIds, request.nodeIds);
+  return coversAll && hasNoOthers && `${run.acceptedRestarts}` === `${request.acceptedRestarts}`;
 }
 
 function cautions({ name, maintenance }: NodeRecord, { refusal }: Survey): string[] {

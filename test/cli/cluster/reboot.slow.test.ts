@@ -78,6 +78,8 @@ t.test('a wait that times out leaves the run alone, and a cancelled run reboots 
   world.node(2).rebootHost.hooks['before-reboot'] = { tookMs: 100 * 60_000 };
   const timedOut = await reboot('node2', '--yes', '--wait', '--wait-timeout', '1');
   t.match(timedOut, { exitCode: 4, stdout: /the wait has ended, but not the run/ });
+  t.match(await reboot('node2', '--yes'), { exitCode: 0, stdout: /already in progress/ });
+  t.match(await reboot('node3', '--yes'), { stderr: /already in progress/ });
   t.match(await reboot('--pause'), { exitCode: 0, stdout: /is paused/ });
   t.match(await reboot('--cancel'), { exitCode: 0, stdout: /is cancelled/ });
   t.match(await reboot('--cancel'), { exitCode: 0, stdout: /no rolling reboot is in progress/ });

@@ -4,6 +4,7 @@ import t from 'tap';
 import type { Preview } from '../../../src/core/explain/preview.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
+import { within } from '../../fixtures/sim/cluster-shutdown.js';
 import { RebootedCluster, vms } from '../../fixtures/sim/rolling-reboot.js';
 import { statusOf } from '../../fixtures/sim/simulated-status.js';
 import { pin } from '../../fixtures/sim/warning-cases.js';
@@ -173,7 +174,7 @@ for (const [phase, skip, order] of [
 t.test('the preview of a resumption ends where the run would wait', async (t) => {
   const cluster = await RebootedCluster.start();
   await cluster.ask('', { nodes: ['node2', 'node3'] });
-  t.ok(await cluster.reaches('rebooting', 'node2'));
+  t.ok(await within(cluster.world, 300, () => !cluster.world.node(2).up));
   await cluster.ask('/pause');
   const preview = await cluster.preview({}, '/resume');
   t.same([orderOf(preview), preview.moves], [[], []]);
@@ -189,12 +190,14 @@ t.test('the plan says which node would wait for its hooks, and which stays in ma
 });
 
 t.test('the turn of a node that is in maintenance includes the moves that it still needs', async (t) => {
-  const cluster = await RebootedCluster.start({ resources: vms(3, 8) });
+  const cluster = await RebootedCluster.start();
+  cluster.world.setBehaviour('vm:21', {
+    fault: ({ operation }) => (operation === 'migrate' ? { kind: 'fail' } : null),
+  });
   await cluster.ask('', { nodes: ['node2'] });
-  await cluster.reaches('evacuating');
-  await cluster.submit({ type: 'rolling-reboot-pause' });
+  t.match(await cluster.pauses(1_800), /has paused, because vm:21 cannot leave node2/);
   const { rollingReboot: plan } = await cluster.preview({}, '/resume');
-  t.ok(plan?.turns[0]?.moves.some(({ from }) => from === 'node2'));
+  t.match(plan?.turns[0]?.moves, [{ sid: 'vm:21', from: 'node2' }]);
 });
 
 t.test('the refusal names the setting that forbids the restart of a VM', async (t) => {
