@@ -95,7 +95,11 @@ export class RestartChecker {
   }
 
   #collect({ node, agent, sid, forMs, total }: Debt): void {
-    const group = this.#conditions.healthyQuorums(forMs).find((ids) => ids.includes(node.nodeId));
+    // A node that has left the ring because of its bad links hears no gossip, even from those that it still reaches.
+    const isInRing = (nodeId: number): boolean => !this.#conditions.aside.heldWithin(nodeId, forMs);
+    const group = this.#conditions
+      .healthyQuorums(forMs)
+      .find((ids) => ids.includes(node.nodeId) && ids.every(isInRing));
     // A monitor that fails or lies may find neither the crash nor the restart.
     if (node.agent !== agent || group === undefined || this.#world.resources.hasFault(sid)) return;
     this.#verdict.exercised.add('restart-unrecorded');
