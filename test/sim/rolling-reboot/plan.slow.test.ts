@@ -175,6 +175,7 @@ t.test('the preview of a resumption ends where the run would wait', async (t) =>
   const cluster = await RebootedCluster.start();
   await cluster.ask('', { nodes: ['node2', 'node3'] });
   t.ok(await within(cluster.world, 300, () => !cluster.world.node(2).up));
+  await cluster.world.runFor(3_000);
   await cluster.ask('/pause');
   const preview = await cluster.preview({}, '/resume');
   t.same([orderOf(preview), preview.moves], [[], []]);
