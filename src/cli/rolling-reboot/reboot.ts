@@ -1,5 +1,6 @@
 /** `holdfast cluster reboot`: shows the plan, starts or steers the run, and follows it. The cluster carries it out by itself. */
 
+import type { ChangeAnswer } from '../../api/answers.js';
 import { HoldfastError } from '../../core/errors.js';
 import type { Preview } from '../../core/explain/preview.js';
 import { isInProgress, type RollingRebootStatus } from '../../status/rolling-reboot/report.js';
@@ -72,13 +73,25 @@ export async function steer(verb: Verb, skip: boolean, options: ChangeOptions): 
     body: verb === 'resume' ? { skip } : {},
     done: () => done,
     unchanged: () => `${unchanged}: nothing was changed`,
+    ifUnknown: "'holdfast cluster reboot --status' shows the run",
+    ...(verb !== 'resume' && { make: (client: AgentClient, timeoutMs: number) => insist(client, verb, timeoutMs) }),
   };
   if (dryRun) return showPreview(await previewOf(wanted.path, wanted.body, options), json);
   // A pause takes effect with its commit.
   if (waitMs === undefined || verb === 'pause') return change(wanted, options);
   const { warnings } = await made(wanted, options);
-  if (!json) for (const warning of warnings) warn(warning);
+  // The end of the wait names the nodes that stay in maintenance.
+  if (!json && verb === 'resume') for (const warning of warnings) warn(warning);
   return follow({ ...options, waitMs }, undefined, verb === 'cancel' ? 'cancelled' : 'done');
+}
+
+/** The loss of a node is a reason to stop a run, and that of the leader loses the request. To repeat it is harmless. */
+function insist(client: AgentClient, verb: 'pause' | 'cancel', timeoutMs: number): Promise<ChangeAnswer> {
+  const send = (): Promise<ChangeAnswer> => client.change(`${path}/${verb}`, {}, timeoutMs);
+  return send().catch((error: unknown) => {
+    if (error instanceof HoldfastError && error.code === 'HF_OUTCOME_UNKNOWN') return send();
+    throw error;
+  });
 }
 
 const neverRun = 'this cluster has had no rolling reboot';
@@ -132,7 +145,9 @@ function isOver({ phase, pause, cleanups }: RollingRebootStatus): boolean {
 class Progress {
   readonly #localName: string | null;
   #summary = '';
-  #wait = { text: '', sinceMs: 0, isPrinted: false };
+  #wait = { text: '', sinceMs: 0 };
+  /** The waits of this phase that need no line any more. One may return, as when a hook restarts the agent. */
+  #told = new Set(['']);
 
   constructor(localName: string | null) {
     this.#localName = localName;
@@ -141,17 +156,18 @@ class Progress {
   news({ summary, waitsFor, phase, node }: RollingRebootStatus): string[] {
     const isEnding = !isInProgress({ phase });
     const text = isEnding ? 'the nodes are running their after-run hooks' : (waitsFor ?? '');
-    if (text !== this.#wait.text) this.#wait = { text, sinceMs: performance.now(), isPrinted: text === '' };
+    if (text !== this.#wait.text) this.#wait = { text, sinceMs: performance.now() };
     if (summary !== this.#summary && !isEnding) {
       this.#summary = summary;
+      this.#told = new Set(['']);
       const isLocal = phase === 'preparing' && node === this.#localName;
       return [
         printable(summary),
         ...(isLocal ? [`  the reboot of this node ends this command, but not the run: ${following}`] : []),
       ];
     }
-    if (this.#wait.isPrinted || performance.now() - this.#wait.sinceMs < lastingMs) return [];
-    this.#wait.isPrinted = true;
+    if (this.#told.has(text) || performance.now() - this.#wait.sinceMs < lastingMs) return [];
+    this.#told.add(text);
     return [printable(`  ${text}`)];
   }
 }

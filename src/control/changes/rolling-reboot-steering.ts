@@ -96,7 +96,7 @@ function stillUnderWay(before: ClusterState, after: ClusterState): string[] {
   const isRunning = run.pause === null;
   return [
     run.phase === 'evacuating' && maintenance && `${name} stays in maintenance, so its resources keep leaving it`,
-    run.phase === 'preparing' && `a hook that is still running on ${name} is left to finish, before any node reboots`,
+    run.phase === 'preparing' && `any hook that is still running on ${name} is left to finish`,
     run.phase === 'rebooting' && isRunning && `${name} may have begun its reboot already`,
     isLeft && leftInMaintenance(name).text,
   ].filter((each) => typeof each === 'string');

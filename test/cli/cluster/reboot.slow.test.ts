@@ -3,6 +3,7 @@
 import { Readable } from 'node:stream';
 import t, { type Test } from 'tap';
 import { terminal } from '../../../src/cli/kit/question.js';
+import { HoldfastError } from '../../../src/core/errors.js';
 import { vms } from '../../fixtures/sim/rolling-reboot.js';
 import { ServedCluster } from '../../fixtures/sim/served-cluster.js';
 import { request } from '../../fixtures/sim/workloads.js';
@@ -85,4 +86,18 @@ t.test('a wait that times out leaves the run alone, and a cancelled run reboots 
   t.match(await reboot('--cancel'), { exitCode: 0, stdout: /no rolling reboot is in progress/ });
   t.match(await reboot('--status'), { exitCode: 0, stdout: /cancelled after 0 of 1 node/ });
   t.same(reboots(), [0, 0, 0]);
+});
+
+t.test('a cancellation is repeated if its outcome is unknown', async (t) => {
+  const { world, reboot } = await served(t);
+  world.node(2).rebootHost.hooks['before-reboot'] = { tookMs: 100 * 60_000 };
+  await reboot('node2', '--yes');
+  const { agent } = world.node(1);
+  if (agent === null) throw new Error('no agent runs on node1');
+  const { request: working } = agent;
+  agent.request = () => {
+    agent.request = working;
+    return Promise.reject(new HoldfastError('HF_OUTCOME_UNKNOWN', 'the leader was lost'));
+  };
+  t.match(await reboot('--cancel'), { exitCode: 0, stdout: /is cancelled/ });
 });
