@@ -191,7 +191,8 @@ t.test('holdfast-warnings(7) has each code, with the delay and the event of its 
   const actual = rows.map(([code, { notify }]) => {
     if (typeof notify === 'string') return `\`${code}\``;
     const { afterS, event = code } = notify;
-    return `\`${code}\` (${timeOf(afterS)}${event === code ? '' : `, \`${event}\``})`;
+    const when = afterS === 0 ? 'at once' : `after ${timeOf(afterS)}`;
+    return `\`${code}\` (notified ${when}${event === code ? '' : ` as \`${event}\``})`;
   });
   const terms = captures(pages.get('holdfast-warnings.7') ?? '', /^- (`.*?): /gm);
   compare(
@@ -200,6 +201,12 @@ t.test('holdfast-warnings(7) has each code, with the delay and the event of its 
     actual,
     terms.flatMap((term) => captures(term, /(`[^`]+`(?: \([^)]*\))?)/g)),
   );
+});
+
+t.test('holdfast-warnings(7) gives each code an entry of its own, with a risk and a remedy', async (t) => {
+  const entry = /^- `([a-z-]+)`(?: \([^)]*\))?: .+\n {2}- Risk: .+\n {2}- Remedy: .+/gm;
+  const codes = rows.map(([code]) => code);
+  compare(t, 'entries', codes, captures(pages.get('holdfast-warnings.7') ?? '', entry));
 });
 
 t.test('holdfast.conf(5) has the keys of the configuration', async (t) => {
