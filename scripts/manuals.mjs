@@ -7,13 +7,27 @@ import markedMan from 'marked-man';
 const path = (name) => fileURLToPath(new URL(`../${name}`, import.meta.url));
 const version = process.argv[2] ?? JSON.parse(readFileSync(path('package.json'), 'utf8')).version;
 
+/** marked-man gives every list bullets, but the pages refer to their steps by number. */
+function list(body, ordered, start) {
+  let [number, depth] = [start, 0];
+  const numbered = body.replace(/^\.(RS|RE|IP \\\(bu 2$)/gm, (request, name) => {
+    depth += { RS: 1, RE: -1 }[name] ?? 0;
+    return ordered && depth === 0 && name.startsWith('IP') ? `.IP ${number++}. 3` : request;
+  });
+  return markedMan.renderer.list(numbered);
+}
+
 rmSync(path('dist/man'), { recursive: true, force: true });
 mkdirSync(path('dist/man'), { recursive: true });
 for (const file of readdirSync(path('src/man'))) {
   const [, name, section] = /^(.+)\.(\d)\.md$/.exec(file);
-  // The first line is the title of the page on a forge.
-  const text = readFileSync(path(`src/man/${file}`), 'utf8').replace(/^# .*\n/, '');
-  const page = new Marked(markedMan, { name, section, manVersion: version, breaks: false }).parse(text);
+  // The first line is the title of the page on a forge, and the comments are for the formatter.
+  const text = readFileSync(path(`src/man/${file}`), 'utf8')
+    .replace(/^# .*\n/, '')
+    .replace(/^<!--.*-->\n/gm, '');
+  const page = new Marked(markedMan, { name, section, manVersion: version, breaks: false, renderer: { list } }).parse(
+    text,
+  );
   // Without `.ad l` the columns of tables would have wide gaps between words, and without `.nh` commands would be hyphenated.
   // marked-man leaves the HTML entities in code spans.
   writeFileSync(

@@ -62,7 +62,7 @@ export async function tryRollingReboot(stage: Stage, trial: Trial & { readonly k
   comparePreview(stage, start, preview, before, expected);
 }
 
-/** Lets the run go on until it pauses or ends, or for that long. */
+/** Waits until the run pauses or ends, at most for that long. */
 async function proceed(stage: Stage, forMs: number): Promise<void> {
   const { world } = stage;
   const untilMs = world.nowMs + forMs;
