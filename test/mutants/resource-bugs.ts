@@ -113,7 +113,7 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
   'ignores-remote-dependants': {
     flaw: 'A resource is stopped while its dependants on other nodes still run.',
     file: 'src/core/lrm/order.ts',
-    code: 'if (!isOrderManaged || !isInView(record.nodeId)) return null;',
+    code: 'if (!isOrderManaged || !(isInView(record.nodeId) || isExpectedInView?.(record.nodeId))) return null;',
     replacement: 'if (waitedMs >= 0) return null;',
   },
   'starts-without-requirement': {

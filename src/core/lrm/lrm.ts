@@ -111,6 +111,8 @@ export interface Permission {
   readonly isHandingOver: (nodeId: number | null) => boolean;
   /** The manager stops dependants on other nodes if this node waits for them. */
   readonly isOrderManaged: boolean;
+  /** There is no view, and that node is in the ring from which the next one forms. */
+  readonly isExpectedInView?: (nodeId: number | null) => boolean;
   /** This node is in maintenance, or is shutting down. */
   readonly isDraining: boolean;
   /** It is shutting down. */

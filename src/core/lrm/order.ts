@@ -86,7 +86,7 @@ function activityOf(
   lrm: Lrm,
   record: ServiceRecord,
   local: LocalResource,
-  { standing, isOrderManaged, isInView }: Permission,
+  { standing, isOrderManaged, isInView, isExpectedInView }: Permission,
   nowMs: number,
 ): Activity | null {
   const { stopsAll } = rightsOf[standing];
@@ -94,7 +94,7 @@ function activityOf(
   if (!isMine(lrm, record) && (standing !== 'isolated' || isStopped(local))) {
     // A restarted agent may lack the entry by which its predecessor started a dependant.
     if (isToBeAdopted(record, local)) return isOrderManaged ? 'unassigned' : stopsAll ? 'uncertain' : null;
-    if (!isOrderManaged || !isInView(record.nodeId)) return null;
+    if (!isOrderManaged || !(isInView(record.nodeId) || isExpectedInView?.(record.nodeId))) return null;
     return isEnding ? 'remote' : wasUnmanaged(record) ? 'uncertain' : null;
   }
   if (cannotStop(local) || (record.stopFailed && !isStopped(local))) return 'stuck';

@@ -21,13 +21,18 @@ import { forcedStopMs, isHandingOver } from './heartbeat-disk/isolation.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode, type Turn } from './local-node.js';
 import { isInView, reportOf } from './members.js';
 import type { Acting, LeaseWatch } from './memory.js';
-import { stalledAfterMs } from './progress.js';
 import { echoersOf } from './quorum-device/lease.js';
 import { prepareEnd } from './shutdown/agent-end.js';
 import { beforeLeaseEndsMs, shutdownDeadlineMs } from './shutdown/cluster-shutdown.js';
 import { hasProbed, isEnding, isLeaving, prepareShutdown, runsNothing } from './shutdown/shutdown.js';
 import { isBoundKnown, standingOf } from './standing.js';
 import { effectiveMsOf } from './times.js';
+
+/**
+ * Only a shutdown cannot wait for the end of every stall before it stops a requirement. It outlasts those that the cluster
+ * ends by itself: a ring that is forming, and the loss of large packets, which takes up to a minute to work around.
+ */
+const shutdownStallMs = 70_000;
 
 /**
  * The target of a move counts as ready for this long after its heartbeat. No node can reboot within that time (§2.4).
@@ -137,11 +142,13 @@ export function act(turn: Turn): void {
     isInView: (nodeId) => isInView(cluster, nodeId),
     peerReports: () => peerReports(cluster).map(({ report }) => report),
     isHandingOver: (nodeId) => isHandingOver(cluster, nodeId, nowMs),
+    isExpectedInView: (nodeId) =>
+      replica.view === null && node.membership.quorum?.members.includes(nodeId ?? 0) === true,
+    // Unlike the others, a leaving node may stop resources between two views.
     isOrderManaged:
-      caughtUp &&
-      acting.standing !== 'isolated' &&
-      // Only a shutdown cannot wait for the end of a stall, which may be no more than a ring that is forming.
-      (acting.standing !== 'leaving' || cluster.progress.stalledMs < stalledAfterMs),
+      acting.standing === 'leaving'
+        ? turn.quorate && cluster.progress.stalledMs < shutdownStallMs
+        : caughtUp && acting.standing !== 'isolated',
     isLeaving: isLeaving(node),
     isDraining: isLeaving(node) || isShutDown(state) || state.nodes[cluster.selfId]?.maintenance === true,
   };

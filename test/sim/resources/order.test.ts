@@ -352,3 +352,17 @@ t.test('a move keeps waiting for a dependant on another node while corosync is s
   await world.runFor(60_000);
   t.same(events, ['-vm:app@3 beside ocf:db', '-ocf:db@2', '+ocf:db@3', '+vm:app@3']);
 });
+
+t.test('a shutdown keeps waiting for a dependant on another node while large packets are lost', async (t) => {
+  const { world, events } = await clusterWith([
+    { ...add('ocf:db'), nodeId: 2 },
+    { ...add('vm:app', { requires: ['ocf:db'] }), nodeId: 3 },
+  ]);
+  events.length = 0;
+  world.network.setNarrow(null, true);
+  world.network.changed();
+  await world.runFor(14_000);
+  world.node(2).shutDown('poweroff');
+  await world.runFor(90_000);
+  t.same(events.slice(0, 2), ['-vm:app@3 beside ocf:db', '-ocf:db@2']);
+});
