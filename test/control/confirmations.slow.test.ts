@@ -43,6 +43,11 @@ for (const path of changePaths)
     const request = path === '/v1/force-quorum' ? { body: { off } } : requests[path](picks);
     if (path.includes('{device}')) await send('/v1/fence-devices', requests['/v1/fence-devices'](picks));
     await prepare(request);
+    if (path.startsWith('/v1/cluster/reboot/')) {
+      world.node('node2').rebootHost.hooks['before-reboot'] = { tookMs: 3_600_000 };
+      await send('/v1/cluster/reboot', { body: { nodes: ['node2'] } });
+    }
+    if (path === '/v1/cluster/reboot/resume') await send('/v1/cluster/reboot/pause', {});
     for (const name of off) world.node(name).powerOff();
     // The confirmation that a node is off has an effect only until its watchdog's time is up.
     const isAwaited = off.length === 1;
