@@ -30,13 +30,20 @@ t.test('the plan is shown first, and the run can be followed to its end', async 
 
 t.test('a lost node pauses the run, which can then be cancelled', async (t) => {
   const page = await opened(t);
+  // The clock then runs only for the change, so the fault comes before any reboot.
+  await control(page, 'Pause').click();
   await planOf(page);
   await confirm(page, 'Start rolling reboot');
+  await page.getByRole('list', { name: 'Turn of node2' }).waitFor();
   await setSwitch(page, 'Power of node3', false);
+  await control(page, 'Run').click();
   await control(page, '60×').click();
-  await page.getByText('The rolling reboot has paused, because node3 is unreachable.', { exact: true }).waitFor();
+  await button(page, 'Resume').waitFor();
+  t.match(await page.getByRole('main').textContent(), /has paused, because node3 is unreachable\.\s*Bring it back/);
   await button(page, 'Resume').click();
-  await page.getByRole('dialog').getByText('the plan ends here, because node3 is unreachable').waitFor();
+  const dialog = page.getByRole('dialog');
+  await dialog.getByRole('button', { name: 'Resume', disabled: false }).waitFor();
+  t.match(await dialog.textContent(), /the plan ends here, because node3 is unreachable/);
   await confirm(page, 'Cancel');
   await button(page, 'Cancel the run').click();
   await confirm(page, 'Cancel the run');
