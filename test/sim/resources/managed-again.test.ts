@@ -119,3 +119,16 @@ t.test(
     t.same(world.invariants.mustHaveEnded(node), [sid]);
   },
 );
+
+t.test('nothing leaves a full node for the sake of a resource that is being stopped there', async (t) => {
+  const world = newWorld({ seed: 1, nodes: 3 });
+  const ask = (command: Command) => Promise.all([world.request('node1', command), world.runFor(15_000)]);
+  const large = { memoryMiB: 80 * 1_024 };
+  await world.run(6_000);
+  await ask({ ...add(sid, large), nodeId: 3 });
+  await ask(request('ignored'));
+  await ask({ ...add('vm:2', large), nodeId: 3 });
+  t.same(world.where('vm:2'), world.where(sid));
+  await ask({ type: 'resource-set', sid, changes: { requested: 'stopped' }, unset: [] });
+  t.same([...world.node(3).running], ['vm:2']);
+});

@@ -19,7 +19,10 @@ export function sheddingIntents(round: Round): Intent[] {
   const sizeOfSet = ({ sid }: ServiceRecord): number => placement.memoryOfSetBytes(sid);
   const isMovable = (resource: ServiceRecord): boolean => isSteady(resource, round) && sizeOfSet(resource) > 0;
   const isLive = (resource: ServiceRecord): number => Number(movesLive(resource, round.hostOf(resource)));
-  const overfull = placement.available.filter(({ nodeId }) => placement.isOverfull(nodeId));
+  // A stop in progress may free enough, and then nothing has to move.
+  const isFreeing = (nodeId: number): boolean =>
+    resourcesOf(input).some((each) => each.nodeId === nodeId && each.state === 'request_stop' && sizeOfSet(each) > 0);
+  const overfull = placement.available.filter(({ nodeId }) => placement.isOverfull(nodeId) && !isFreeing(nodeId));
   const candidates = overfull.flatMap(({ nodeId }) =>
     resourcesOf(input)
       .filter((resource) => resource.nodeId === nodeId && isMovable(resource))
