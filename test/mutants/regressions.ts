@@ -117,6 +117,12 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: "isOrderManaged ? 'unassigned'",
     replacement: 'isOrderManaged ? null',
   },
+  'restart-after-halted-log': {
+    title: 'an agent takes over the watchdog although its predecessor has stored the commit index of a halted log',
+    file: 'src/core/node/standing.ts',
+    code: ' ?? unappliedBoundMs(node, cluster);',
+    replacement: ';',
+  },
   'room-just-taken': {
     title: 'a resource makes no room on a node to which one that is kept apart from it has just been sent',
     file: 'src/core/manager/planner/planner.ts',

@@ -2,9 +2,10 @@
 
 import { isHeld } from '../fencing/lease.js';
 import { awaitsOverruled } from '../log/lineage.js';
-import { declaresReleased, registeredBoundMs } from '../log/log.js';
+import { declaresReleased, entriesAfter, registeredBoundMs } from '../log/log.js';
 import { hasCaughtUp } from '../log/replica.js';
 import type { Standing } from '../lrm/standing.js';
+import type { Entry } from '../protocol/messages.js';
 import { mayBeReset } from './fenced-boot.js';
 import { withoutNetworkMs } from './heartbeat-disk/exchange.js';
 import { isIsolated, othersView } from './heartbeat-disk/isolation.js';
@@ -41,10 +42,25 @@ function isProtected(node: LocalNode, cluster: ClusterPart, nowMs: number): bool
  * Do the others know this boot and its bound? If this node is lost, they wait for the registered bound. The lease of a
  * longer one could outlast that wait.
  */
-export function isBoundKnown({ log, options }: LocalNode, { selfId, times }: ClusterPart): boolean {
-  const registeredMs = registeredBoundMs(log, selfId, options.bootId);
+export function isBoundKnown(node: LocalNode, cluster: ClusterPart): boolean {
+  const [{ log, options }, { selfId, times }] = [node, cluster];
+  const registeredMs = registeredBoundMs(log, selfId, options.bootId) ?? unappliedBoundMs(node, cluster);
   // A halted log registers no longer bound, and the lease stays within the shorter one (times.ts).
   return registeredMs !== null && (registeredMs >= times.boundMs || log.halt !== null);
+}
+
+/**
+ * An agent whose log was halted may have stored a commit index from before the registration of its boot. The next one has
+ * to take over the watchdog before it has a view. A bound is stored only after the registration, and is never longer than
+ * the registered one (times.ts). Returns null in all other cases.
+ */
+function unappliedBoundMs(
+  { log: { record }, options: { bootId } }: LocalNode,
+  { replica }: ClusterPart,
+): number | null {
+  if (replica.view !== null || record.bound?.bootId !== bootId) return null;
+  const registers = ({ command }: Entry): boolean => command.type === 'node-up' && command.bootId === bootId;
+  return entriesAfter(record, record.commitIndex).some(registers) ? record.bound.boundMs : null;
 }
 
 /**
