@@ -210,3 +210,13 @@ t.test('the refusal names the setting that forbids the restart of a VM', async (
     /vm:11 cannot migrate live.*--on-migrate-failure announced/,
   );
 });
+
+t.test('a turn begins only when all targets have checked their storage', async (t) => {
+  const cluster = await RebootedCluster.start({ options: { monitorsHealth: true } });
+  const preview = await cluster.preview({ nodes: ['node2'] });
+  cluster.world.node(3).endAgent(100);
+  await cluster.world.runFor(1_500);
+  await cluster.submit({ type: 'rolling-reboot-start', nodeIds: [2], acceptedRestarts: [], stopsUnmanaged: false });
+  t.ok(await cluster.reaches('done'));
+  t.same(bySid(cluster.moves), promised(preview));
+});

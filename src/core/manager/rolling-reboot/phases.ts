@@ -41,7 +41,7 @@ const hourMs = 60 * minuteMs;
 /** agent/rolling-reboot/turn.ts has what the node does in each phase before it answers. */
 export const phases: Readonly<Record<ActivePhase, Phase>> = {
   // A backup, a resync of DRBD, a large migration or the recovery of Ceph may take hours.
-  waiting: { awaits: [leftoverHook, unsettledResources, awaitedAnswer], limitMs: 6 * hourMs },
+  waiting: { awaits: [leftoverHook, unsettledResources, awaitedAnswer, uncheckedTargets], limitMs: 6 * hourMs },
   evacuating: { awaits: [awaitedAnswer, unsettledResources, incompleteReports], limitMs: 6 * hourMs },
   preparing: { awaits: [awaitedAnswer, unsettledResources], limitMs: 2 * hourMs },
   // A server may test its memory for a quarter of an hour.
@@ -53,6 +53,12 @@ export const phases: Readonly<Record<ActivePhase, Phase>> = {
 function incompleteReports(round: Round, _: RollingReboot, nodeId: number): Wait | null {
   if (baselineOf(round.input, nodeId) !== null) return null;
   return waitFor('unready', `${round.nameOf(nodeId)} is still checking its storage and networks`);
+}
+
+/** Resources would crowd onto the first node that has checked its storage, and not go where the plan has said. */
+function uncheckedTargets(round: Round, run: RollingReboot): Wait | null {
+  const targetIds = [...round.input.members.keys()].filter((nodeId) => !round.nodeOf(nodeId)?.maintenance);
+  return targetIds.map((nodeId) => incompleteReports(round, run, nodeId)).find((wait) => wait !== null) ?? null;
 }
 
 function nextBoot(round: Round, run: RollingReboot, nodeId: number): Wait | null {
