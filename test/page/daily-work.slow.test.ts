@@ -23,6 +23,8 @@ t.test('nothing is interrupted before the user has seen the effect', async (t) =
   t.match(told, /ocf:db: no node has room/);
   t.match(told, /node3 was not heard/);
   t.match(told, /holdfast restart ocf:web/);
+  // A dialog takes the focus a moment after it appears.
+  await dialog(page).locator(':focus').waitFor();
   await page.keyboard.press('Enter');
   await dialog(page).waitFor({ state: 'hidden' });
   t.same(control.mutations, [], 'Enter does not confirm');
