@@ -1,6 +1,7 @@
 /** Checks that every unplanned restart becomes an incident, on its node and on all that work together with it. */
 
 import type { Agent } from '../../../agent/agent.js';
+import type { IncidentRecord } from '../../../incidents/record.js';
 import { type Fault, newNameOf } from '../../faults.js';
 import type { SimIncidents } from '../../world/incidents.js';
 import type { SimNode } from '../../world/node.js';
@@ -25,13 +26,23 @@ interface Debt {
   readonly total: number;
 }
 
+/** A resource has died under this request, and its node had recorded `total` restarts by then. */
+interface Crash {
+  readonly uid: number;
+  readonly total: number;
+  readonly bootId: string;
+  /** Its node had not seen it run since the crash before. */
+  readonly isInOutage: boolean;
+}
+
 export class RestartChecker {
   readonly #world: World;
   readonly #conditions: Conditions;
   readonly #verdict: Verdict;
   readonly #incidents: ReadonlyMap<number, SimIncidents>;
-  /** By `sid/nodeId`: it has died under this request, and its node had recorded so many restarts by then. */
-  readonly #crashes = new Map<string, { readonly uid: number; readonly total: number; readonly bootId: string }>();
+  // These three are by `sid/nodeId`.
+  readonly #crashes = new Map<string, Crash>();
+  readonly #lastStarters = new Map<string, Agent | null>();
   readonly #diedMs = new Map<string, number>();
   #debts: Debt[] = [];
 
@@ -69,14 +80,18 @@ export class RestartChecker {
           uid,
           total: this.#totalOn(node.nodeId, node, sid),
           bootId: node.bootId,
+          isInOutage: this.#recordsOn(node.nodeId, node, sid).some(({ endedMs }) => endedMs === null),
         });
   }
 
   noteOperation({ nodeId, sid, operation }: BegunOperation): void {
-    const crash = this.#crashes.get(`${sid}/${nodeId}`);
-    if (crash === undefined || operation !== 'start') return;
-    this.#crashes.delete(`${sid}/${nodeId}`);
-    const node = this.#world.node(nodeId);
+    if (operation !== 'start') return;
+    const [key, node] = [`${sid}/${nodeId}`, this.#world.node(nodeId)];
+    const [crash, lastStarter] = [this.#crashes.get(key), this.#lastStarters.get(key)];
+    this.#lastStarters.set(key, node.agent);
+    this.#crashes.delete(key);
+    // If an agent ends before it learns that its start has worked, the next one cannot tell a new crash from the old one.
+    if (crash === undefined || (crash.isInOutage && lastStarter !== node.agent)) return;
     const isInPlace = node.bootId === crash.bootId && this.#world.state.services[sid]?.uid === crash.uid;
     if (isInPlace) this.#owe(node, sid, crash.total + 1, gossipMs);
   }
@@ -116,12 +131,14 @@ export class RestartChecker {
     return service?.state === 'started' && service.bootId === bootId;
   }
 
-  #totalOn(nodeId: number, { name }: SimNode, sid: string): number {
+  #totalOn(nodeId: number, node: SimNode, sid: string): number {
+    return this.#recordsOn(nodeId, node, sid).reduce((sum, { restart }) => sum + (restart?.count ?? 0), 0);
+  }
+
+  #recordsOn(nodeId: number, { name }: SimNode, sid: string): IncidentRecord[] {
     const records = this.#incidents.get(nodeId)?.lastBook?.all() ?? [];
     // A record has the name that the node had at the time.
     const names = [name, newNameOf(name)];
-    return records
-      .filter((each) => each.sid === sid && names.some((known) => known === each.node))
-      .reduce((sum, { restart }) => sum + (restart?.count ?? 0), 0);
+    return records.filter((each) => each.sid === sid && names.some((known) => known === each.node));
   }
 }
