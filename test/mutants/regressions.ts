@@ -630,4 +630,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: "running && query.urgency === 'optional' ? faultOf",
     replacement: 'false ? faultOf',
   },
+  'loss-freezes-dependant': {
+    title: 'the forecast of a loss does not count on the memory of a VM that loses its last DRBD replica',
+    file: 'src/core/explain/forecast.ts',
+    code: ' || this.#hasLostData(sid, nodeId)',
+    replacement: '',
+  },
 };

@@ -59,7 +59,10 @@ export async function tryLoss(stage: Stage, trial: Trial, subject?: SimNode): Pr
   if (!stage.isOpen || victim.boots !== boots) return;
   run.verdict.exercised.add('forecast-differs');
   const others = [...before].flatMap(([sid, node]) => (node === victim.name ? [] : sid));
-  const stopped = others.filter((sid) => stage.interrupted.has(sid));
+  // A stop that hangs on frozen I/O has interrupted the resource all the same.
+  const hangs = (sid: string): boolean =>
+    sid === world.drbd?.sid && !world.drbd.isServing() && world.state.services[sid]?.state !== 'started';
+  const stopped = others.filter((sid) => stage.interrupted.has(sid) || hangs(sid));
   if (outcome === 'no-quorum') {
     // The verdict excepts the nodes that no watchdog would reset.
     const isExcepted = (sid: string): boolean => unprotected.includes(before.get(sid) ?? '');
