@@ -106,4 +106,5 @@ export const replays: Readonly<Record<string, string>> = {
   'bystanders-without-a-node': 'a dry run lists the bystanders of a trial if only the change gives them a node',
   'drain-as-network-returns': 'a drain may take a node without a network until its own node could have reported one',
   'crash-after-unseen-start': 'a crash after a start whose outcome no agent has learned belongs to the open incident',
+  'edit-while-device-settles': 'a node cannot report an unstored edit while its view waits for the quorum device',
 };

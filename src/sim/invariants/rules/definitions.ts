@@ -9,6 +9,7 @@ import { digestOfEdit, type SimEdit } from '../../world/definitions.js';
 import type { TruthChange } from '../../world/options.js';
 import type { World } from '../../world/world.js';
 import type { Conditions } from '../conditions.js';
+import { deviceMs, newViewMs } from '../promises.js';
 import type { Verdict } from '../verdict.js';
 
 /** A request that gets no answer is given up after 20 s, and repeated 5 s later. */
@@ -42,7 +43,7 @@ export class DefinitionChecker {
         state.services[sid]?.nodeId === nodeId &&
         state.services[sid].state === 'started' &&
         this.#world.node(nodeId).agent?.node.cluster?.replica.view != null &&
-        this.#conditions.healthyQuorums(reportMs).some((group) => group.includes(nodeId));
+        this.#canCommit(nodeId);
       if (!recordsUnstored(state) || ![...edit.nodeIds].some(canTell)) standing.ableSinceMs = nowMs;
       if (nowMs - standing.ableSinceMs >= reportMs) standing.countsUnder = state.forcedIndex ?? 0;
     }
@@ -72,6 +73,16 @@ export class DefinitionChecker {
     const isOlder = why === 'started' && state.services[sid]?.definition !== edit.definition;
     if (isOlder && !isAccepted && countsUnder === (state.forcedIndex ?? 0))
       this.#verdict.alarm('older-definition', `${node} has started ${sid} without its last edit`);
+  }
+
+  /** A view that needs the quorum device begins only when the absent nodes must have lost its vote. */
+  #canCommit(nodeId: number): boolean {
+    const [world, conditions] = [this.#world, this.#conditions];
+    const groupsFor = (forMs: number) => conditions.healthyQuorums(forMs).filter((group) => group.includes(nodeId));
+    return (
+      groupsFor(reportMs).some((group) => !conditions.needsDevice(group)) ||
+      groupsFor(reportMs + newViewMs(world) + deviceMs(world)).length > 0
+    );
   }
 
   #standingOf(edit: SimEdit): Standing {
