@@ -25,3 +25,8 @@ export function problemIn({ text, remedyAt }: Obstacle): Problem {
 export function errorInReason(reason: string): string {
   return reason.replace(/^its move to \S+ failed: /, '');
 }
+
+/** For a node that may run resources without an armed watchdog. */
+export function remedyForUnfenceable(name: string): string {
+  return `start its agent, or check that it is powered off, then run 'holdfast confirm-off ${name}'`;
+}

@@ -2,6 +2,7 @@
 
 import { counted, list, plural } from '../../core/text.js';
 import { meaningOf } from '../../status/protection.js';
+import { remedyForUnfenceable } from '../../status/remedies.js';
 import type {
   HeartbeatDiskStatus,
   NodeStatus,
@@ -218,9 +219,7 @@ function lrmLine(node: NodeStatus, report: StatusReport, paint: Paint, verbose: 
       `failover in ${seconds(node.takeoverInMs)} at the ${hasFenceDevice(node.name, report) ? 'latest' : 'earliest'}`,
     );
   if (node.unprotected && (node.state === 'unknown' || node.state === 'fence')) {
-    const command = `'holdfast confirm-off ${printable(node.name)}'`;
-    const remedy = `start its agent, or check that it is powered off, then run ${command}`;
-    facts.push(paint('bad', `its resources cannot fail over: ${remedy}`));
+    facts.push(paint('bad', `its resources cannot fail over: ${remedyForUnfenceable(printable(node.name))}`));
   }
   if (node.isSuspended) facts.push(paint('bad', 'suspended'));
   if (node.power !== null) facts.push(paint('notable', `being powered ${node.power} by its fence devices`));

@@ -3,7 +3,7 @@
 import type { BlockedResource } from '../../core/explain/blocked.js';
 import { causeOf } from '../../core/problem.js';
 import { durationText, list, plural } from '../../core/text.js';
-import { errorInReason } from '../remedies.js';
+import { errorInReason, remedyForUnfenceable } from '../remedies.js';
 import type { NodeStatus, ServiceStatus, StatusReport, Warning } from '../report.js';
 import { isUnderWay, runningOf } from '../running.js';
 import { conditions } from '../states.js';
@@ -92,7 +92,7 @@ function absenceOf(node: NodeStatus, status: StatusReport): ProblemPart[] {
 
 function remedyFor({ name, unprotected }: NodeStatus, held: readonly ServiceStatus[]): string {
   if (!unprotected || held.length === 0) return 'power it on, or check its network, corosync and agent';
-  return `start its agent, or check that it is powered off, then run 'holdfast confirm-off ${name}'`;
+  return remedyForUnfenceable(name);
 }
 
 /** It promises no start, because there may be no node for that. */

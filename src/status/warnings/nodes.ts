@@ -11,6 +11,7 @@ import { aside, prefixed, problem } from '../../core/problem.js';
 import { provedDead } from '../../core/state/cluster-state.js';
 import { nodeName } from '../../core/state/electorate.js';
 import type { ReportInput } from '../input.js';
+import { remedyForUnfenceable } from '../remedies.js';
 import type { StatusReport } from '../report.js';
 import type { Found } from './found.js';
 
@@ -65,8 +66,8 @@ export function exposedWarnings({ log: { committed } }: LocalNode): Found[] {
   return Object.values(committed.disarm === null ? committed.nodes : {}).flatMap((record) => {
     const { nodeId, name, bootId, unprotected, state } = record;
     const cause = `${name} may run resources without an armed watchdog, so they could not fail over`;
-    const remedy = `start its agent, and see 'holdfast status' there; if it is powered off, run 'holdfast confirm-off ${name}'`;
-    return unprotected && state !== 'gone' && !provedDead(committed, nodeId, bootId) ? about(name, cause, remedy) : [];
+    const isExposed = unprotected && state !== 'gone' && !provedDead(committed, nodeId, bootId);
+    return isExposed ? about(name, cause, remedyForUnfenceable(name)) : [];
   });
 }
 
