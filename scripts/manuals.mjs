@@ -17,6 +17,11 @@ function list(body, ordered, start) {
   return markedMan.renderer.list(numbered);
 }
 
+/** marked-man indents a list or a block within an item less than the text of that item. */
+function listitem(text) {
+  return markedMan.renderer.listitem(text.replace(/^\.RS (\d)$/gm, (_, width) => `.RS ${Number(width) + 3}`));
+}
+
 rmSync(path('dist/man'), { recursive: true, force: true });
 mkdirSync(path('dist/man'), { recursive: true });
 for (const file of readdirSync(path('src/man'))) {
@@ -25,9 +30,13 @@ for (const file of readdirSync(path('src/man'))) {
   const text = readFileSync(path(`src/man/${file}`), 'utf8')
     .replace(/^# .*\n/, '')
     .replace(/^<!--.*-->\n/gm, '');
-  const page = new Marked(markedMan, { name, section, manVersion: version, breaks: false, renderer: { list } }).parse(
-    text,
-  );
+  const page = new Marked(markedMan, {
+    name,
+    section,
+    manVersion: version,
+    breaks: false,
+    renderer: { list, listitem },
+  }).parse(text);
   // Without `.ad l` the columns of tables would have wide gaps between words, and without `.nh` commands would be hyphenated.
   // marked-man leaves the HTML entities in code spans.
   writeFileSync(

@@ -13,7 +13,7 @@ const maxBodyBytes = 131_072;
 /** No valid body has more than 6 levels. Thousands would overflow the stack of any code that copies or prints it. */
 const maxDepth = 32;
 
-const httpStatusOf: Readonly<Record<ErrorCode, number>> = {
+export const httpStatusOf: Readonly<Record<ErrorCode, number>> = {
   HF_ARGUMENT: 400,
   HF_AGENT: 400,
   HF_FORBIDDEN: 403,

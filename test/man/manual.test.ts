@@ -4,14 +4,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import { metricsText } from '../../src/api/metrics.js';
 import { routes } from '../../src/api/route-table.js';
-import { exitCodeOf, exitCodes } from '../../src/cli/kit/output.js';
-import { optionsTable } from '../../src/control/configuration/export.js';
-import { type ErrorCode, errorCodes } from '../../src/core/errors.js';
-import { defaultsOf } from '../../src/core/state/defaults.js';
 import { serviceStates } from '../../src/core/state/service-states.js';
-import { defaultOptions, resourceSettings, showValue } from '../../src/core/state/settings.js';
 import { parseConfig } from '../../src/host/config.js';
-import { optionNames } from '../../src/proxmox/formats/datacenter.js';
 import { rows } from '../../src/status/warnings/warnings.js';
 import { healthyReport } from '../fixtures/agent/fake-agent-control.js';
 import { runHoldfast } from '../fixtures/agent/run-holdfast.js';
@@ -143,41 +137,10 @@ t.test('holdfast(8) has the options of each command', async (t) => {
   t.same(unused, [], 'all common options exist');
 });
 
-t.test('holdfast(8) has the settings, cluster options, states and exit codes', async (t) => {
-  const flags = Object.values(resourceSettings).map(({ flag }) => `--${flag}`);
-  compare(t, 'settings', ['--agent', '--param', '--from', '--state', ...flags], settings);
-  compare(t, 'cluster options', optionNames, firstColumn(section('holdfast.8', 'CLUSTER OPTIONS')));
+t.test('holdfast(8) has the states of resources and nodes', async (t) => {
   compare(t, 'resource states', serviceStates, firstColumn(section('holdfast.8', 'RESOURCE STATES')));
   const nodeStates = Object.keys(healthyReport.states.nodes);
   compare(t, 'node states', nodeStates, firstColumn(section('holdfast.8', 'NODE STATES')));
-  const codes = captures(section('holdfast.8', 'EXIT STATUS'), /^\| (\d+) /gm);
-  compare(t, 'exit codes', Object.values(exitCodes).map(String), codes);
-});
-
-t.test('holdfast(8) has the default of each setting and cluster option', async (t) => {
-  const lines = section('holdfast.8', 'SETTINGS').split('\n');
-  for (const [name, { flag }] of Object.entries(resourceSettings)) {
-    const line = lines.find((each) => each.startsWith('- ') && each.split(':')[0]?.includes(`\`--${flag}\``)) ?? '';
-    const numbers = / \(([\d, ]+)\)\.$/.exec(line)?.[1]?.split(', ') ?? [];
-    const word = (mark: string) => new RegExp(`\`(\\w+)\`[^\`]*\\(${mark}\\)`).exec(line)?.[1];
-    const usual = word('default') ?? numbers[flagsIn(line).indexOf(`--${flag}`)] ?? numbers[0] ?? '';
-    const actual = [false, true].map((isProxmox) => showValue(Reflect.get(defaultsOf('vm', isProxmox), name)));
-    t.same([usual, word('default on Proxmox VE') ?? usual], actual, flag);
-  }
-  const table = section('holdfast.8', 'CLUSTER OPTIONS');
-  for (const [name, value] of Object.entries(optionsTable(defaultOptions)).filter(([, each]) => each !== ''))
-    t.equal(new RegExp(`^\\| \`${name}\` +\\| (\\S+)`, 'm').exec(table)?.[1], showValue(value as string), name);
-});
-
-t.test('holdfast-troubleshooting(7) has each error code with its exit status', async (t) => {
-  const actual = (Object.keys(errorCodes) as ErrorCode[]).map((code) => `\`${code}\` | ${exitCodeOf(code)}`);
-  const rows = captures(section('holdfast-troubleshooting.7', 'ERROR CODES'), /^\| (`\w+` +\| \d+) /gm);
-  compare(
-    t,
-    'error codes',
-    actual,
-    rows.map((row) => row.replace(/ +/, ' ')),
-  );
 });
 
 t.test('the manual has the routes, metrics and notifications', async (t) => {
@@ -241,7 +204,8 @@ t.test('the examples use only commands and options that exist', async (t) => {
   const isValid = (line: string): boolean => {
     const known = commandOf(line)?.options.flat();
     return (
-      known !== undefined && flagsIn(line).every((flag) => ['--json', '--help'].includes(flag) || known.includes(flag))
+      known !== undefined &&
+      flagsIn(line.replace(/ -- .*/, '')).every((flag) => ['--json', '--help'].includes(flag) || known.includes(flag))
     );
   };
   t.ok(examples.length > 0);

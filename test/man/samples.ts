@@ -1,171 +1,9 @@
-/** Makes the sample output of holdfast-troubleshooting(7): real commands, against simulated agents that are in trouble. */
+/** Makes the sample output of the manual. */
 
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { createStatusServer } from '../../src/api/status-server.js';
-import { output } from '../../src/cli/kit/output.js';
-import { runProgram } from '../../src/cli/program.js';
-import { type HostAccess, noHosts } from '../../src/control/changes/planned-change.js';
-import { LocalControl } from '../../src/control/local-control.js';
-import type { Command } from '../../src/core/state/cluster-state.js';
-import type { OwnReset } from '../../src/incidents/book.js';
-import { causeOf, sentencesOf } from '../../src/resets/cause.js';
-import { type BootNotes, NotesWriter } from '../../src/resets/notes.js';
-import type { ResetReport } from '../../src/resets/report.js';
-import { FaultInjection } from '../../src/sim/fault-injection.js';
-import type { Fault } from '../../src/sim/faults.js';
-import { SimIncidents } from '../../src/sim/world/incidents.js';
-import type { SimNode } from '../../src/sim/world/node.js';
-import { reportInputOf, reportsOf } from '../../src/sim/world/reports.js';
-import type { SimOperation } from '../../src/sim/world/resource-faults.js';
-import { World } from '../../src/sim/world/world.js';
-import { statusReport } from '../../src/status/status.js';
-import { withOutput } from '../fixtures/agent/run-holdfast.js';
+import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/core/add-resource.js';
-import { request } from '../fixtures/sim/workloads.js';
-
-const usualSocket = '/run/holdfast/holdfast.sock';
-const terminal = { isTTY: true, rows: 60, columns: 80 };
-
-/** Returns the command with its output, as a terminal shows them. */
-async function transcript(node: string, line: string, listen: (socket: string) => Promise<() => Promise<void>>) {
-  const directory = mkdtempSync(join(tmpdir(), 'holdfast-samples-'));
-  const socket = join(directory, 'socket');
-  const close = await listen(socket);
-  try {
-    const { stdout, stderr } = await withOutput(() => {
-      Object.assign(output.stdout, terminal);
-      return runProgram('holdfast', ['--socket', socket, ...line.split(' ')]);
-    });
-    return `${node}# holdfast ${line}\n${stderr}${stdout}`.replaceAll(socket, usualSocket);
-  } finally {
-    await close();
-    rmSync(directory, { recursive: true });
-  }
-}
-
-function forIncidents({ endedBootId, reason, summary, lastSeenMs }: ResetReport): OwnReset {
-  return { bootId: endedBootId ?? '', cause: reason ?? summary, aliveMs: lastSeenMs };
-}
-
-/** Three nodes with default times. vm:web runs on node1, vm:db on node2, and vm:mail on node3. */
-class Office {
-  readonly #incidents = new Map(
-    [1, 2, 3].map((nodeId) => [
-      nodeId,
-      new SimIncidents(() => (this.resets.get(`node${nodeId}`) ?? []).map(forIncidents)),
-    ]),
-  );
-  readonly resets = new Map<string, ResetReport[]>();
-  readonly world = new World({
-    seed: 1,
-    nodes: [...this.#incidents].map(([nodeId, { open }]) => ({ nodeId, name: `node${nodeId}`, incidents: open })),
-  });
-  readonly #faults = new FaultInjection(this.world, () => undefined);
-
-  static async start(): Promise<Office> {
-    const office = new Office();
-    await office.world.run(15_000);
-    await office.change(
-      ...['vm:web', 'vm:db', 'vm:mail'].map((sid, at) => ({ ...add(sid, { agent: '' }), nodeId: at + 1 })),
-    );
-    await office.world.runFor(60_000);
-    return office;
-  }
-
-  change(...commands: readonly Command[]): Promise<void> {
-    return request(this.world, ...commands);
-  }
-
-  inject(fault: Fault): void {
-    this.#faults.inject(fault);
-  }
-
-  /** @param detail stands for the words of libvirt */
-  fail(sid: string, failing: SimOperation, detail: string): void {
-    this.world.setBehaviour(sid, {
-      fault: ({ operation }) => (operation === failing ? { kind: 'fail', detail } : null),
-    });
-  }
-
-  /** Time stands still meanwhile. */
-  run(node: string, line: string): Promise<string> {
-    return transcript(node, line, async (socketPath) => {
-      const server = createStatusServer({
-        socketPath,
-        control: this.#controlOf(this.world.node(node)),
-        clientCredentials: () => ({ pid: process.pid, uid: 0, gid: 0 }),
-        log: { warn: () => undefined, error: () => undefined },
-      });
-      await server.listen();
-      return () => server.close();
-    });
-  }
-
-  #controlOf(node: SimNode): LocalControl {
-    const { agent } = node;
-    const incidents = this.#incidents.get(node.nodeId)?.lastBook;
-    if (agent === null || !incidents) throw new Error(`no agent runs on ${node.name}`);
-    const reports = {
-      ...reportsOf(node, agent),
-      status: () => statusReport({ ...reportInputOf(node, agent), losses: agent.losses(), incidents }),
-      resets: () => ({ resets: this.resets.get(node.name) ?? [], problem: null, examining: false }),
-      incidents,
-    };
-    const forward: HostAccess['forward'] = (asked) =>
-      Promise.all(
-        this.world.nodes
-          .filter(({ name }) => !('node' in asked) || asked.node === null || asked.node === name)
-          .map(async (each) => ({ node: each.name, answer: await this.#controlOf(each).serve(asked) })),
-      );
-    return new LocalControl(agent, node.drivers, reports, null, { ...noHosts, forward });
-  }
-}
-
-/** Returns the last notes that the agent writes before its node is reset. */
-async function notesUntilReset(world: World, node: SimNode): Promise<BootNotes> {
-  const { agent, clock } = node;
-  if (agent === null) throw new Error(`no agent runs on ${node.name}`);
-  const saved: BootNotes[] = [];
-  const writer = new NotesWriter({
-    agent,
-    clock,
-    keeper: () => ({ state: 'armed', petError: null }),
-    earlierTrouble: null,
-    save: async (notes) => void saved.push(notes),
-    log: { warn: () => undefined },
-  });
-  for (let second = 0; node.up && second < 120; second++) {
-    writer.look();
-    await world.runFor(1_000);
-  }
-  const last = saved.at(-1);
-  if (node.up || last === undefined) throw new Error(`${node.name} was not reset`);
-  return last;
-}
-
-/** A simulated node has no journal and no device file, so those two parts of the evidence are given here. */
-function resetAfter(notes: BootNotes, bootedMs: number): ResetReport {
-  const { bootId, aliveMs } = notes;
-  const log = { bootId, lines: [], lastMs: aliveMs, orderly: false, panic: null };
-  const evidence = {
-    notes,
-    log,
-    watchdogs: [{ device: '/dev/watchdog0', bootStatus: 0 }],
-    validation: null,
-    panic: null,
-  };
-  const times = { lastSeenMs: aliveMs, bootedMs, acknowledgedMs: null };
-  return {
-    endedBootId: bootId,
-    bootId: '',
-    ...causeOf(evidence),
-    ...times,
-    evidence: sentencesOf(evidence),
-    lastLines: [],
-  };
-}
+import { doctorSample, verdictSample } from './host-samples.js';
+import { notesUntilReset, Office, resetAfter, transcript } from './office.js';
 
 /** By the name of each sample's code block. */
 export async function samples(): Promise<Record<string, string>> {
@@ -177,6 +15,14 @@ export async function samples(): Promise<Record<string, string>> {
 
   await scene(async (office, world) => {
     all.healthy = await office.run('node1', 'status');
+    // A simulated node has no watchdog device to show.
+    const verbose = await office.run('node1', 'status --verbose');
+    all.verbose = verbose.replace(/^(lrm node[13]|watchdog|store|option) .*\n/gm, '');
+    all.doctor = doctorSample(office.status('node1'));
+    all.health = await office.run('node1', 'health');
+    all.timing = await office.run('node1', 'timing');
+    all.capacity = await office.run('node1', 'explain --without node2');
+    all['dry-run'] = await office.run('node1', 'maintenance enable node3 --dry-run');
     const node3 = world.node(3);
     office.inject({ kind: 'cable', node: 3, plugged: false });
     const last = await notesUntilReset(world, node3);
@@ -187,6 +33,8 @@ export async function samples(): Promise<Record<string, string>> {
     await world.runFor(30_000);
     all.why = await office.run('node1', 'why --node node3');
     all.incidents = await office.run('node1', 'incidents');
+    all['own-reset'] = await office.run('node3', 'why');
+    all.incident = await office.run('node1', `incidents ${/\(incident (\d+)\)/.exec(all.incidents)?.[1]}`);
   });
 
   await scene(async (office, world) => {
@@ -215,6 +63,16 @@ export async function samples(): Promise<Record<string, string>> {
   });
 
   await scene(async (office, world) => {
+    const rule = { id: 'db-home', type: 'node-affinity', strict: false, affinity: 'positive' } as const;
+    const nodes = [2, 3].map((nodeId) => ({ name: `node${nodeId}`, priority: 4 - nodeId }));
+    const rest = { resources: ['vm:db'], disabled: false, comment: '', nodes };
+    await office.change({ type: 'rule-set', mode: 'add', rule: { ...rule, ...rest } });
+    office.inject({ kind: 'power-off', nodes: [2] });
+    await world.runFor(90_000);
+    all['explain-running'] = await office.run('node1', 'explain vm:db');
+  });
+
+  await scene(async (office, world) => {
     office.fail('vm:wiki', 'start', "Cannot access storage file '/srv/vm/wiki.qcow2'");
     await office.change(add('vm:wiki'));
     await world.runFor(20_000);
@@ -230,5 +88,5 @@ export async function samples(): Promise<Record<string, string>> {
   });
 
   all['no-agent'] = await transcript('node1', 'status', async () => async () => undefined);
-  return all;
+  return { ...all, verdict: await verdictSample() };
 }

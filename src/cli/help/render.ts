@@ -77,7 +77,7 @@ function subcommandsOf(command: Command): Command[] {
   return visible.visibleCommands(command).filter((each) => each.name() !== 'help');
 }
 
-function examplesOf(command: Command): readonly Example[] {
+export function examplesOf(command: Command): readonly Example[] {
   const own = examples[command.name() === 'help' ? 'help' : pathOf(command)];
   if (own === undefined) return subcommandsOf(command).flatMap((each) => examplesOf(each).slice(0, 1));
   return own.filter(([, , only]) => only === undefined || !isHaManager(command));
@@ -114,7 +114,7 @@ function withValues(text: string, declared: Argument | Option, { words }: Accept
   return words === undefined ? described : `${described}\none of: ${words.join(', ')}`.trim();
 }
 
-function optionSections(command: Command): HelpSections {
+export function optionSections(command: Command): HelpSections {
   const topics = Object.entries({ ...optionTopics[pathOf(command)], ...commonTopics });
   const topicOf = (option: Option) => topics.find(([, names]) => names.includes(option.name()))?.[0] ?? 'Options';
   const options = command.options.filter(({ hidden }) => !hidden);

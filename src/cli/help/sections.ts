@@ -38,15 +38,15 @@ export const exitCodeItems: readonly HelpItem[] = [
   ['0', 'success'],
   [
     '1',
-    'failure, for example: no such resource, some of several changes were refused, a node that may run resources without a working watchdog (status), something that makes a failover late or impossible (timing), a problem (doctor), an unreadable reset history (why)',
+    'failure, or some of several changes were refused; a check such as doctor, status or timing has found a problem',
   ],
   ['2', 'unknown command or option, or an invalid argument; nothing was done'],
   ['3', 'refused: no quorum, too many changes in progress, or a conflict with a rule or a state; nothing was done'],
   ['4', 'unknown outcome: the change may or may not have been made'],
-  ['5', 'holdfastd does not answer on its socket'],
+  ['5', 'the agent does not answer on its socket'],
   ['6', 'permission denied: changes need root or the admin group'],
   ['7', 'a check found only warnings, as doctor may'],
-  ['130', 'simulate --fuzz, or the wait of a maintenance or cluster command, was interrupted'],
+  ['130', "the wait of a maintenance or cluster command, or 'simulate --fuzz', was interrupted"],
 ];
 
 // ---- the topics of options ----
@@ -57,7 +57,7 @@ export type OptionTopics = Readonly<Record<string, readonly string[]>>;
 const flagsAbout = (topic: SettingTopic): string[] =>
   Object.values<ResourceSetting>(resourceSettings).flatMap((row) => (row.topic === topic ? row.flag : []));
 
-const settingTopics: OptionTopics = {
+export const settingTopics: OptionTopics = {
   'The resource': ['agent', 'param', 'from', 'state', 'source', 'fix', 'unset', 'delete', ...flagsAbout('resource')],
   Placement: ['node', ...flagsAbout('placement')],
   Dependencies: flagsAbout('dependencies'),
