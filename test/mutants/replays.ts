@@ -107,4 +107,5 @@ export const replays: Readonly<Record<string, string>> = {
   'drain-as-network-returns': 'a drain may take a node without a network until its own node could have reported one',
   'crash-after-unseen-start': 'a crash after a start whose outcome no agent has learned belongs to the open incident',
   'edit-while-device-settles': 'a node cannot report an unstored edit while its view waits for the quorum device',
+  'uplink-compared-across-partition': 'a node outside the ring cannot show that only the target has lost its network',
 };

@@ -149,10 +149,9 @@ export class EvacuationChecker {
     // No time has passed for a paused node.
     const hasWatched = (id: number): boolean =>
       this.#world.nowMs - Math.max(this.#world.node(id).agentSinceMs, this.#pausedMs.get(id) ?? 0) >= noticedMs;
-    // A network that every node may have lost prevents no start, so another node must have had the time to find it.
-    const isCompared =
-      !isNetwork(name) ||
-      this.#world.nodes.some((each) => each.up && each.nodeId !== nodeId && hasWatched(each.nodeId));
+    // A network that every node may have lost prevents no start, so another member must have had the time to find it.
+    const members = this.#world.node(nodeId).corosync.ring?.members ?? [];
+    const isCompared = !isNetwork(name) || members.some((each) => each.nodeId !== nodeId && hasWatched(each.nodeId));
     return (
       hasWatched(nodeId) &&
       isCompared &&
