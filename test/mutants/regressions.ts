@@ -636,4 +636,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || this.#hasLostData(sid, nodeId)',
     replacement: '',
   },
+  'removal-lets-evacuate': {
+    title: 'a dry run shows the evacuation for which the change makes room',
+    file: 'src/core/explain/forecast.ts',
+    code: '!unforeseeable.includes(subject)',
+    replacement: "![...unforeseeable, 'evacuation'].includes(subject)",
+  },
 };

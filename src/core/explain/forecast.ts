@@ -4,6 +4,7 @@
  * prediction has placement rules of its own.
  */
 
+import { healthFaults } from '../manager/health/faults.js';
 import type { ManagerInput } from '../manager/input.js';
 import { LeaderState } from '../manager/leader.js';
 import { decideAll } from '../manager/manager.js';
@@ -48,7 +49,7 @@ const roundsLimit = { least: 2_000, perResource: 4 } as const;
 /** Later than every entry of a real log. */
 const firstIndex = 2 ** 52;
 /** These depend on future measurements, on hours of uptime, or on hooks. A forecast only skips delays. */
-const unforeseeable: readonly string[] = ['balancing', 'evacuation', 'crash counts', 'rolling reboot'];
+const unforeseeable: readonly string[] = ['balancing', 'evacuation expiry', 'crash counts', 'rolling reboot'];
 
 type Answer = Pick<LrmResult, 'outcome'> & { readonly permanent?: true; readonly detail?: string };
 
@@ -93,7 +94,7 @@ export class Forecast {
   /** Only the leader knows for how long a resource has been waiting. This assumes that it is long, and starts those timers. */
   *begin(): Generator<undefined, void> {
     const input = this.input(-longestDelayMs);
-    if (input.index.pending.size === 0) return;
+    if (input.index.pending.size === 0 && healthFaults(input.loads).length === 0) return;
     yield;
     decideAll(input);
     this.#leader.agenda = null;

@@ -16,7 +16,7 @@ import { agendaOf, closeAgenda } from './agenda.js';
 import { balancingIntents } from './balancing.js';
 import { decideShutdown } from './cluster-shutdown.js';
 import { decideDisarm } from './disarm.js';
-import { evacuationIntents } from './health/evacuation.js';
+import { evacuationIntents, expireEvacuations } from './health/evacuation.js';
 import type { ManagerInput } from './input.js';
 import { sheddingIntents } from './memory/shedding.js';
 import { decideNodes } from './nodes.js';
@@ -52,6 +52,7 @@ function decideRound(first: Round): Decisions {
   closeAgenda(round);
   const disarming = decideDisarm(round);
   if (disarming !== null) return { commands: disarming, starts: round.starts };
+  round.attempt('evacuation expiry', () => expireEvacuations(round));
   round.attempt('evacuation', () => plan(evacuationIntents(round), round));
   round.attempt('cluster start', () => round.commands.push(...finishStart(round)));
   // The loads mean little while nodes are still booting.

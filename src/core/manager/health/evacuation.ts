@@ -55,7 +55,6 @@ type Departures = ReadonlyMap<ServiceRecord, EvacuationKind>;
 type WayOut = { readonly rescue: EvacuationKind } | { readonly stays: string };
 
 export function evacuationIntents(round: Round): Intent[] {
-  expireEvacuations(round);
   const { state, leader } = round.input;
   const lacks = lacksIn(round);
   if (state.options.uselessNodes === 'tell') return [];
@@ -74,7 +73,7 @@ export function evacuationIntents(round: Round): Intent[] {
 }
 
 /** The end of the hour is recorded in the log, or the next leader would start it again. */
-function expireEvacuations({ pending, input: { leader, nowMs }, decided, commands }: Round): void {
+export function expireEvacuations({ pending, input: { leader, nowMs }, decided, commands }: Round): void {
   for (const { sid, uid, state } of pending.filter(wasEvacuated))
     if (state === 'started' && !decided.has(sid) && leader.lasting.ageMs(sid, uid, nowMs) >= staysMs)
       commands.push({ type: 'service-rescue-expired', sid, expectUid: uid });
