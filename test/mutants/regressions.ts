@@ -642,4 +642,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: '!unforeseeable.includes(subject)',
     replacement: "![...unforeseeable, 'evacuation'].includes(subject)",
   },
+  'adoption-beside-obstacle': {
+    title: 'the dry run of arm adopts a running VM on a node that could not start it',
+    file: 'src/core/explain/forecast.ts',
+    code: 'this.#adopted.has(sid) ?',
+    replacement: 'false ?',
+  },
 };

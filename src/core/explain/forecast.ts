@@ -67,6 +67,8 @@ export class Forecast {
   readonly #leader = new LeaderState();
   /** The resources that run on a node to which they are not assigned. */
   readonly #strays: Map<string, number>;
+  /** Their last move was an adoption. They need no start, so nothing can prevent one. */
+  readonly #adopted = new Set<string>();
   #unindexed: { readonly command: Command }[] = [];
   #loads: ManagerInput['loads'];
   #logIndex = firstIndex;
@@ -211,7 +213,7 @@ export class Forecast {
       return detail === undefined ? { outcome: 'left' } : { outcome: 'running', detail };
     }
     if (state !== 'started' || running) return null;
-    const detail = this.#obstacleOn(nodeId, sid);
+    const detail = this.#adopted.has(sid) ? undefined : this.#obstacleOn(nodeId, sid);
     return detail === undefined ? { outcome: 'running' } : { outcome: 'error', permanent: true, detail };
   }
 
@@ -263,6 +265,8 @@ export class Forecast {
     const isFound = mayRun(state) && this.#strays.get(sid) === nodeId && this.#strays.delete(sid);
     const add = (how: PreviewedMove['how'], fromId: number | null, toId: number | null): void => {
       const [from, to] = [this.nameOf(fromId), this.nameOf(toId)];
+      if (how === 'adopt') this.#adopted.add(sid);
+      else this.#adopted.delete(sid);
       this.moves.push({ sid, from, to, how, reason, ...(this.#waitedMs > 0 && { isDelayed: true }) });
     };
     if (state === 'request_stop') add('stop', nodeId, null);
