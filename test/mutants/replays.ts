@@ -108,4 +108,6 @@ export const replays: Readonly<Record<string, string>> = {
   'crash-after-unseen-start': 'a crash after a start whose outcome no agent has learned belongs to the open incident',
   'edit-while-device-settles': 'a node cannot report an unstored edit while its view waits for the quorum device',
   'uplink-compared-across-partition': 'a node outside the ring cannot show that only the target has lost its network',
+  'disk-partner-just-caught-up':
+    'a node that has missed the last view until a moment ago could not renew a lease over the disk',
 };

@@ -52,6 +52,8 @@ export class Conditions {
   readonly #holding: Spans<number>;
   /** Its corosync has reported a ring without other nodes. */
   readonly #alone: Spans<number>;
+  /** By `nodeId otherId`, see `knows`. */
+  readonly #knowing: Spans<string>;
   /** The links whose ends have been in one ring since a view began with both. */
   readonly #viewed = new Set<string>();
   /** By node, the last view that has begun with it. */
@@ -80,6 +82,7 @@ export class Conditions {
     this.#quorate = new Spans(world);
     this.#holding = new Spans(world);
     this.#alone = new Spans(world);
+    this.#knowing = new Spans(world);
   }
 
   /** Call this at least every two seconds. */
@@ -102,6 +105,7 @@ export class Conditions {
       this.voted.note(nodeId, quorumDevice.votesFor(corosync));
       this.#quorate.note(nodeId, this.voted.hasHeld(nodeId) && this.#isInQuorateRing(node));
       for (const other of nodes) {
+        this.#knowing.note(`${nodeId} ${other.nodeId}`, this.#knowsNow(nodeId, other));
         if (other.nodeId <= nodeId) continue;
         const [link, isLinked] = [linkOf(nodeId, other.nodeId), this.#areLinked(node, other)];
         this.linked.note(link, isLinked);
@@ -255,10 +259,14 @@ export class Conditions {
   }
 
   /**
-   * True if the node's last view includes the other node, or has left it behind. It knows nothing of a later view
-   * (§2.6).
+   * True if, for this long, the node's last view has included the other node or left it behind. It knows nothing of a
+   * later view (§2.6).
    */
-  knows(nodeId: number, { nodeId: otherId, bootId }: SimNode): boolean {
+  knows(nodeId: number, other: SimNode, forMs: number): boolean {
+    return this.#knowsNow(nodeId, other) && this.#knowing.hasHeld(`${nodeId} ${other.nodeId}`, forMs);
+  }
+
+  #knowsNow(nodeId: number, { nodeId: otherId, bootId }: SimNode): boolean {
     const { epoch = 0, bootIds = [] } = this.#views.get(nodeId) ?? {};
     return bootIds.includes(bootId) || epoch > (this.#views.get(otherId)?.epoch ?? 0);
   }

@@ -8,7 +8,7 @@ import type { Reset } from '../../world/options.js';
 import type { World } from '../../world/world.js';
 import { type Conditions, type Group, linkOf } from '../conditions.js';
 import type { Pleas } from '../excuses.js';
-import { mostLeftOut, newViewMs } from '../promises.js';
+import { leaseMs, mostLeftOut, newViewMs } from '../promises.js';
 import type { Verdict } from '../verdict.js';
 import { isWarnedOf } from './status.js';
 
@@ -242,7 +242,7 @@ export class ResetChecker {
     const hasDisk = (id: number): boolean =>
       onDisk.hasHeld(id, longestBoundMs) &&
       healthy.hasHeld(id, longestBoundMs) &&
-      conditions.knows(id, this.#world.node(nodeId));
+      conditions.knows(id, this.#world.node(nodeId), leaseMs(longestBoundMs));
     const quorumOf = (counts: (id: number) => boolean): Group | undefined =>
       conditions.quorums(
         counts,
