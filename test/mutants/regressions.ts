@@ -648,4 +648,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'this.#adopted.has(sid) ?',
     replacement: 'false ?',
   },
+  'racing-restarts-in-reboot': {
+    title: 'the plan of a rolling reboot says that VMs whose migrations fail may get other nodes',
+    file: 'src/control/changes/rolling-reboot.ts',
+    code: 'racing.length > 0 &&',
+    replacement: 'false &&',
+  },
 };

@@ -4,7 +4,14 @@ import * as z from 'zod';
 import { type Survey, surveyIn } from '../../agent/rolling-reboot/survey.js';
 import { HoldfastError } from '../../core/errors.js';
 import { interruptedBy } from '../../core/explain/forecast.js';
-import { changesOf, noEffect, type PlannedTurn, type Preview, type RebootPlan } from '../../core/explain/preview.js';
+import {
+  changesOf,
+  noEffect,
+  type PlannedTurn,
+  type Preview,
+  type RebootPlan,
+  racingMoves,
+} from '../../core/explain/preview.js';
 import { type PlayedReboot, playReboot, restartsText } from '../../core/explain/rolling-reboot.js';
 import { consequenceOf } from '../../core/log/usable-votes.js';
 import { isWanted, type ManagerInput, movesLive } from '../../core/manager/input.js';
@@ -205,7 +212,12 @@ const maxNamed = 10;
 export function previewOf(state: ClusterState, { forecast }: PlayedReboot, plan: RebootPlan): Preview {
   const moves = [...plan.turns.flatMap((turn) => turn.moves), ...plan.refill];
   const interrupted = interruptedBy(moves, state);
-  return { ...noEffect, ...changesOf(state, state, forecast), moves, interrupted, rollingReboot: plan };
+  const racing = racingMoves(forecast, moves);
+  const doubts = racing.length > 0 && {
+    unchecked: racing.map(({ sid }) => sid),
+    warnings: [...new Set(racing.map(({ warning }) => warning))],
+  };
+  return { ...noEffect, ...changesOf(state, state, forecast), moves, interrupted, ...doubts, rollingReboot: plan };
 }
 
 export function downWarnings({ rollingReboot: run, services }: ClusterState): string[] {

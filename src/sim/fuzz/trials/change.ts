@@ -66,7 +66,12 @@ export async function tryChange(stage: Stage, trial: Trial & { readonly kind: Ch
 }
 
 /** The preview says itself that the nodes may differ. Still, nothing may be interrupted that it has not named. */
-async function compareInterruptions(stage: Stage, what: string, preview: Preview, isDelayed: boolean): Promise<void> {
+export async function compareInterruptions(
+  stage: Stage,
+  what: string,
+  preview: Preview,
+  isDelayed: boolean,
+): Promise<void> {
   const endMs = stage.world.nowMs + (isDelayed ? limitMs.delayed : 0);
   await stage.settle(limitMs.delayed + limitMs.usual, () => stage.world.nowMs >= endMs);
   const surprise = [...stage.interrupted].find((sid) => !preview.interrupted?.includes(sid));

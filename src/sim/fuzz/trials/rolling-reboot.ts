@@ -5,7 +5,7 @@ import type { PreviewedMove } from '../../../core/explain/forecast.js';
 import type { Preview } from '../../../core/explain/preview.js';
 import { activeReboot } from '../../../core/state/rolling-reboot.js';
 import type { SimNode } from '../../world/node.js';
-import { comparePreview, difference, expectedPlaces, tryChange } from './change.js';
+import { compareInterruptions, comparePreview, difference, expectedPlaces, tryChange } from './change.js';
 import type { Trial } from './draw.js';
 import { requests } from './requests.js';
 import { pick, type Stage } from './stage.js';
@@ -57,6 +57,7 @@ export async function tryRollingReboot(stage: Stage, trial: Trial & { readonly k
   const order = preview.rollingReboot?.turns.map(({ node }) => node).join(' ');
   const rebooted = run.reboots.slice(from.reboots).join(' ');
   if (rebooted !== order) alarm(`${rebooted || 'no node'} rebooted, and not ${order}`);
+  if (preview.unchecked !== undefined) return compareInterruptions(stage, start, preview, false);
   const detour = detourIn(preview, run.arrivals.slice(from.arrivals));
   if (detour !== null) alarm(detour);
   comparePreview(stage, start, preview, before, expected);
