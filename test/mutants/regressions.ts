@@ -654,4 +654,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'racing.length > 0 &&',
     replacement: 'false &&',
   },
+  'validation-across-paused-leader': {
+    title: 'a leader that resumes during a validation waits for the late power-off of the one in between',
+    file: 'src/core/node/fence-devices/power-cycles.ts',
+    code: 'epoch > power.epoch + 1',
+    replacement: 'false',
+  },
 };

@@ -75,7 +75,7 @@ export interface PowerJob {
   readonly cycle: PowerCycle;
   readonly sinceMs: number;
   /** A former leader may already have sent a power-off command. */
-  readonly isInherited: boolean;
+  isInherited: boolean;
   /** When the next phase was proposed; null if it was not. */
   proposedMs: number | null;
   /** The reading before a validation. */

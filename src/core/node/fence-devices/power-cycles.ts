@@ -33,6 +33,8 @@ export function continuePowerCycles(turn: Turn): void {
   if (!isSettledLeader(replica)) return;
   const epoch = replica.leadership?.epoch ?? 0;
   const isFirstProbe = power.epoch !== epoch;
+  // A leader that was paused keeps its jobs, but another one may have sent a power-off in the views that it has missed.
+  if (epoch > power.epoch + 1) for (const job of power.jobs.values()) job.isInherited = true;
   power.epoch = epoch;
   for (const nodeId of power.jobs.keys()) if (nodes[nodeId]?.power === undefined) power.jobs.delete(nodeId);
   const cycles = Object.values(nodes).flatMap((record) =>
