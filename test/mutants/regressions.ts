@@ -660,4 +660,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'epoch > power.epoch + 1',
     replacement: 'false',
   },
+  'crashes-forgotten-in-reboot': {
+    title: 'the plan of a rolling reboot knows that a resource may return to a rebooted node on which it had crashed',
+    file: 'src/core/explain/rolling-reboot.ts',
+    code: 'if (obstacle === null) forecast.reboot(nodeId);',
+    replacement: '',
+  },
 };

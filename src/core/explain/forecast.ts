@@ -18,6 +18,7 @@ import type { NodeSelection } from '../placement/placement.js';
 import { problem } from '../problem.js';
 import type { Heartbeat, LrmMode, LrmResult, Obstacle } from '../protocol/messages.js';
 import { apply } from '../state/apply/apply.js';
+import { forgetFailures } from '../state/apply/nodes.js';
 import {
   type ApplyResult,
   type ClusterState,
@@ -108,6 +109,11 @@ export class Forecast {
     this.#unindexed.push({ command });
     if (result.ok && before !== undefined && command.type === 'service-state') this.#note(before, command);
     return result;
+  }
+
+  /** The node keeps its boot id, on which its reports depend. Only the effect of a reboot on placement is played. */
+  reboot(nodeId: number): void {
+    forgetFailures(this.state, nodeId);
   }
 
   /** Runs the manager until it waits for nothing but time. Yields after each round, for the agent's own forecasts. */

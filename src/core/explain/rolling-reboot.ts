@@ -86,6 +86,7 @@ function* turnSteps(forecast: Forecast, request: RebootRequest): Generator<undef
   if (!hasBegun) completePhase(forecast);
   yield* forecast.settle();
   const obstacle = obstacleOf(forecast, nodeId, wereRunning);
+  if (obstacle === null) forecast.reboot(nodeId);
   while (obstacle === null && activeReboot(state)?.position === run?.position) completePhase(forecast);
   // After the last turn, the failbacks count among the moves that end the run.
   if (obstacle === null && activeReboot(state)?.phase === 'waiting') yield* forecast.settle();

@@ -72,7 +72,7 @@ export function raiseNode(state: ClusterState, command: Command & { type: 'node-
 }
 
 /** A resource that failed to start on the node may start there after the reboot. */
-function forgetFailures(state: ClusterState, nodeId: number): void {
+export function forgetFailures(state: ClusterState, nodeId: number): void {
   for (const service of Object.values(state.services)) {
     if (service.failedStarts > 0 || !service.failedNodeIds.includes(nodeId)) continue;
     const failedNodeIds = service.failedNodeIds.filter((id) => id !== nodeId);
