@@ -666,4 +666,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'if (obstacle === null) forecast.reboot(nodeId);',
     replacement: '',
   },
+  'last-uplink-restarts-agent': {
+    title: "a VM stays on the last node with an uplink while that node's new agent has not reported",
+    file: 'src/core/placement/filters.ts',
+    code: '[node, host].find(',
+    replacement: '[node].find(',
+  },
 };

@@ -245,8 +245,13 @@ function pastFault(_: Situation, node: PlacementNode, { sid, running }: PlacedRe
   return found === undefined ? null : because(`on ${node.name}, its ${found.text}`, found.remedy);
 }
 
-function unchecked(_: Situation, node: PlacementNode, { sid, running }: PlacedResource): Reason | null {
-  return because(running && node.isUnchecked(sid) && `${node.name} has not checked its VM storage and networks yet`);
+/** A network seems lost on all nodes as long as the resource's own, which may be the last to have it, has not reported. */
+function unchecked({ context }: Situation, node: PlacementNode, member: PlacedResource): Reason | null {
+  const { sid, nodeId, running } = member;
+  if (!running) return null;
+  const host = faultOf(node, sid, 'common') === undefined ? null : context.node(nodeId);
+  const late = [node, host].find((each) => each?.isUnchecked(sid));
+  return late ? because(`${late.name} has not checked its VM storage and networks yet`) : null;
 }
 
 /** A VM that has lost its storage or network is no better off where it is, so for that one this is only `unstable`. */
