@@ -61,7 +61,9 @@ export async function tryLoss(stage: Stage, trial: Trial, subject?: SimNode): Pr
   const others = [...before].flatMap(([sid, node]) => (node === victim.name ? [] : sid));
   // A stop that hangs on frozen I/O has interrupted the resource all the same.
   const hangs = (sid: string): boolean =>
-    sid === world.drbd?.sid && !world.drbd.isServing() && world.state.services[sid]?.state !== 'started';
+    sid === world.drbd?.sid &&
+    !world.drbd.isServing() &&
+    ['request_stop', 'error'].includes(world.state.services[sid]?.state ?? '');
   const stopped = others.filter((sid) => stage.interrupted.has(sid) || hangs(sid));
   if (outcome === 'no-quorum') {
     // The verdict excepts the nodes that no watchdog would reset.
