@@ -672,4 +672,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: '[node, host].find(',
     replacement: '[node].find(',
   },
+  'bound-shortened-in-hand-over': {
+    title: 'an isolated node gets time for its hand-over after the others have shortened their fence bound',
+    file: 'src/core/node/heartbeat-disk/grants.ts',
+    code: ' + Math.max(0, excessMs)',
+    replacement: '',
+  },
 };

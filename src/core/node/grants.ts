@@ -15,7 +15,7 @@ import { isPeerLeaseOnly } from '../log/membership.js';
 import { hasCaughtUp } from '../log/replica.js';
 import { isHeldByOther, limits } from '../state/cluster-state.js';
 import { type Electorate, votersOf } from '../state/electorate.js';
-import { asksForTime, isKeptByOption, isReleasedArmed, isStalled } from './heartbeat-disk/grants.js';
+import { asksForTime, handOverBreakMs, isKeptByOption, isReleasedArmed, isStalled } from './heartbeat-disk/grants.js';
 import { type ClusterPart, hasHeartbeatDisk, isLeaseOnly, type LocalNode } from './local-node.js';
 
 /** A heartbeat or a pulse, as a request for a lease. */
@@ -80,8 +80,8 @@ const rules: readonly GrantRule[] = [
     // A stop or a probe takes longer than its lease, and a reset would interrupt that (§2.6).
     reason: 'handing-over',
     applies: (node, cluster, request) => isKnownOnDisk(node, cluster, request) && asksForTime(cluster, request.fromId),
-    longestBreakMs: (_node, cluster) =>
-      [...cluster.disk.slots.keys()].some((nodeId) => asksForTime(cluster, nodeId)) ? cluster.lease.leaseMs : 0,
+    longestBreakMs: (node, cluster) =>
+      Math.max(0, ...[...cluster.disk.slots.keys()].map((nodeId) => handOverBreakMs(node, cluster, nodeId))),
   },
   {
     // It holds nothing, but cannot release its watchdog (§2.6).

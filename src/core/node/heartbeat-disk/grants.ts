@@ -24,6 +24,16 @@ export function asksForTime({ disk }: ClusterPart, nodeId: number): boolean {
   return disk.slots.get(nodeId)?.pulse.needsTime === true;
 }
 
+/**
+ * Returns the longest break after which a node gets more time: a lease, or 0 if it asks for none. Its lease is longer than this
+ * node's if `fence-bound` was shortened after it had left the view.
+ */
+export function handOverBreakMs({ log }: LocalNode, cluster: ClusterPart, nodeId: number): number {
+  if (!asksForTime(cluster, nodeId)) return 0;
+  const excessMs = (log.committed.nodes[nodeId]?.fenceBoundMs ?? 0) - cluster.times.boundMs;
+  return cluster.lease.leaseMs + Math.max(0, excessMs);
+}
+
 /** While this node sees no view that can commit, a node outside cannot hand over, so its lease must not expire. */
 export function isStalled({ replica, progress, lease, peers }: ClusterPart): boolean {
   const isChanging = replica.view?.epoch !== replica.log.record.enteredEpoch;
