@@ -110,4 +110,5 @@ export const replays: Readonly<Record<string, string>> = {
   'uplink-compared-across-partition': 'a node outside the ring cannot show that only the target has lost its network',
   'disk-partner-just-caught-up':
     'a node that has missed the last view until a moment ago could not renew a lease over the disk',
+  'ninth-stop-ends-too-late': 'a stop that ends just before the lease comes too late for a request for more time',
 };

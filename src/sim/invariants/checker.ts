@@ -112,7 +112,7 @@ export class Checker {
       (text, sid) => verdict.alarm('rule-broken', text, { 'lying-resource': lies.has(sid) }),
       (sid, nodeId) => this.#wasFoundOn(sid, nodeId),
     );
-    this.#resets = new ResetChecker(world, conditions, verdict, failedMs);
+    this.#resets = new ResetChecker(world, conditions, verdict, { failedMs, endedMs: this.#endedMs });
     this.#decisions = new DecisionChecker(world, conditions, verdict);
     this.#definitions = new DefinitionChecker(world, conditions, verdict);
     this.#history = new OutageHistory(world, conditions, failedMs);

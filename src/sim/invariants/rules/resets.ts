@@ -32,10 +32,20 @@ const unprovenMs = 300_000;
 /** A probe that has thrown is repeated, and answers, within this time. */
 const reprobedMs = 7_000;
 
+/** A request for more time needs this long to be answered over the heartbeat disk. */
+const answerMs = 2_500;
+
+interface History {
+  /** By sid, when an operation last went wrong. */
+  readonly failedMs: ReadonlyMap<string, number>;
+  /** By `sid/nodeId`, when it last stopped running there. */
+  readonly endedMs: ReadonlyMap<string, number>;
+}
+
 export class ResetChecker {
   readonly #world: World;
   readonly #conditions: Conditions;
-  readonly #failedMs: ReadonlyMap<string, number>;
+  readonly #history: History;
   readonly #verdict: Verdict;
   /** The boots that were fenced by waiting, although they could have handed over. */
   readonly #needlesslyFenced = new Set<string>();
@@ -46,9 +56,8 @@ export class ResetChecker {
   /** By boot, when its driver last threw while its agent had never got an answer about some resource. */
   readonly #unprobedMs = new Map<string, number>();
 
-  /** @param failedMs when an operation on each resource last went wrong */
-  constructor(world: World, conditions: Conditions, verdict: Verdict, failedMs: ReadonlyMap<string, number>) {
-    this.#failedMs = failedMs;
+  constructor(world: World, conditions: Conditions, verdict: Verdict, history: History) {
+    this.#history = history;
     this.#world = world;
     this.#conditions = conditions;
     this.#verdict = verdict;
@@ -126,7 +135,7 @@ export class ResetChecker {
   /** A reset for its fencing alone only makes an idle node usable again, which is not worth its unmanaged guests. */
   #checkFenced({ node, nodeId, bootId, atMs }: Reset): void {
     // After a failed operation or an exception, it may be unable to prove that it is idle.
-    const hasFailure = [...this.#failedMs.keys()].some((sid) => this.#hasJustFailed(sid));
+    const hasFailure = [...this.#history.failedMs.keys()].some((sid) => this.#hasJustFailed(sid));
     const hasThrown = atMs - (this.#unprobedMs.get(bootId) ?? Number.NEGATIVE_INFINITY) < reprobedMs;
     if (!this.#fencedIdle.has(bootId) || hasFailure || hasThrown || this.#world.node(nodeId).hasBug) return;
     this.#verdict.alarm(
@@ -137,8 +146,8 @@ export class ResetChecker {
 
   #hasJustFailed(sid: string): boolean {
     const { nowMs, resources } = this.#world;
-    const isRecent = nowMs - (this.#failedMs.get(sid) ?? Number.NEGATIVE_INFINITY) < unprovenMs;
-    return isRecent || (this.#failedMs.has(sid) && [...resources.pending].some((each) => each.sid === sid));
+    const isRecent = nowMs - (this.#history.failedMs.get(sid) ?? Number.NEGATIVE_INFINITY) < unprovenMs;
+    return isRecent || (this.#history.failedMs.has(sid) && [...resources.pending].some((each) => each.sid === sid));
   }
 
   #checkVoluntary({ node, forSid, voluntary }: Reset): void {
@@ -214,11 +223,16 @@ export class ResetChecker {
       const mayRunHere = ran.includes(sid) || resource?.nodeId === nodeId || resource?.targetId === nodeId;
       return sinceMs === Number.NEGATIVE_INFINITY || (mayRunHere && atMs - sinceMs >= unansweredMs);
     };
+    const justEnded = Object.keys(this.#world.state.services).filter(
+      (sid) => atMs - (this.#history.endedMs.get(`${sid}/${nodeId}`) ?? Number.NEGATIVE_INFINITY) < answerMs,
+    );
     const text = `${node} is reset (${why}), although these healthy nodes share a disk: ${this.#conditions.names(group)}`;
     this.#verdict.alarm('reset-healthy', text, {
       ...pleas,
       unstoppable: pleas.unstoppable === true || [...stuckSinceMs].some(isGivenUp),
-      'holds-back-failover': this.#holdsBackFailover(nodeId, ran, [...stuckSinceMs.keys()]),
+      'holds-back-failover': [ran, [...ran, ...justEnded]].some((running) =>
+        this.#holdsBackFailover(nodeId, running, [...stuckSinceMs.keys()]),
+      ),
     });
   }
 
