@@ -7,6 +7,7 @@ import type { SimNode } from '../../world/node.js';
 /** What a condition needs of the trial's stage. */
 interface Stage {
   commit(node: SimNode, command: Command): Promise<unknown>;
+  abandon(node: SimNode): void;
   readonly run: { inject(fault: Fault): void; pass(ms: number): Promise<unknown> };
 }
 
@@ -24,7 +25,10 @@ export const conditions = {
     return run.pass(evacuationMs);
   },
   /** Its resources keep running without a watchdog, so no wait can fence it. */
-  unfenced: async ({ run }, { nodeId }) => run.inject({ kind: 'stop-service', node: nodeId, restartMs: neverMs }),
+  unfenced: async (stage, node) => {
+    stage.abandon(node);
+    stage.run.inject({ kind: 'stop-service', node: node.nodeId, restartMs: neverMs });
+  },
 } as const satisfies Record<string, (stage: Stage, node: SimNode) => Promise<unknown>>;
 
 export type Condition = keyof typeof conditions;

@@ -44,6 +44,8 @@ export class Stage {
   isOpen = true;
   /** False once a trial has brought about one of the `conditions`. */
   isHealthy = true;
+  /** A node whose agent a condition has stopped for good, with the number of resets until then. */
+  #abandoned: { readonly nodeId: number; readonly resets: number } | null = null;
   #watched: Places = new Map();
 
   constructor(run: Run) {
@@ -70,8 +72,18 @@ export class Stage {
     return this.#watched;
   }
 
+  /** With `nowayout`, such a node is reset after ten minutes. That is no effect of a change, so it ends the trials. */
+  abandon({ nodeId, options }: SimNode): void {
+    if (options.nowayout) this.#abandoned = { nodeId, resets: this.world.resets.length };
+  }
+
+  get #hasLostAbandoned(): boolean {
+    const node = this.#abandoned;
+    return node !== null && this.world.resets.slice(node.resets).some(({ nodeId }) => nodeId === node.nodeId);
+  }
+
   async step(): Promise<boolean> {
-    this.isOpen = await this.run.pass(pollMs);
+    this.isOpen = (await this.run.pass(pollMs)) && !this.#hasLostAbandoned;
     for (const sid of this.#watched.keys()) if (this.world.where(sid).length === 0) this.interrupted.add(sid);
     return this.isOpen;
   }
