@@ -633,7 +633,7 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'loss-freezes-dependant': {
     title: 'the forecast of a loss does not count on the memory of a VM that loses its last DRBD replica',
     file: 'src/core/explain/forecast.ts',
-    code: ' || this.#hasLostData(sid, nodeId)',
+    code: ' || this.frozen.has(sid)',
     replacement: '',
   },
   'removal-lets-evacuate': {

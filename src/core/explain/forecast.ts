@@ -62,6 +62,8 @@ export class Forecast {
   readonly starts = new Map<string, NodeSelection>();
   /** The resources whose live migration would fail, with the cause. */
   readonly failedMigrations = new Map<string, string>();
+  /** The resources whose I/O is frozen. A process that waits for I/O cannot be killed, so their stops never end. */
+  readonly frozen = new Set<string>();
   hasSettled = true;
   readonly #present: ManagerInput;
   readonly #index = new ResourceIndex();
@@ -213,7 +215,7 @@ export class Forecast {
       return { outcome: onId === nodeId ? 'running' : 'stopped' };
     if (onId !== nodeId) return null;
     if (state === 'request_stop' || state === 'relocate')
-      return this.#awaitsDependants(sid) || this.#hasLostData(sid, nodeId) ? null : { outcome: 'stopped' };
+      return this.#awaitsDependants(sid) || this.frozen.has(sid) ? null : { outcome: 'stopped' };
     if (state === 'migrate') {
       const detail = this.#whyMigrationFails(resource);
       return detail === undefined ? { outcome: 'left' } : { outcome: 'running', detail };
@@ -231,15 +233,6 @@ export class Forecast {
     for (const each of all) for (const next of this.#index.dependantsOf(each)) all.add(next);
     const records = [...all].flatMap((each) => this.state.services[each] ?? []);
     return records.some((each) => isStoppable(each) && this.#present.members.has(each.nodeId ?? 0));
-  }
-
-  /** DRBD freezes a primary that has lost both its disk and its peer, and a process that waits for I/O cannot be killed. */
-  #hasLostData(sid: string, nodeId: number): boolean {
-    const { loads, members } = this.#present;
-    const replicaOn = (id: number) => loads.get(id)?.drbd?.find((each) => each.sid === sid);
-    const own = replicaOn(nodeId);
-    if (own?.isPrimary !== true || own.disk !== 'Diskless') return false;
-    return ![...members.keys()].some((id) => replicaOn(id)?.disk === 'UpToDate');
   }
 
   #whyMigrationFails({ sid, nodeId, targetId }: ServiceRecord): string | undefined {

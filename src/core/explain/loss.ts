@@ -36,6 +36,7 @@ export function* lossSteps(present: ManagerInput, nodeId: number): Generator<und
   const { state } = forecast;
   const sids = new Set(present.index.order.filter((sid) => isDisplaced(state.services[sid], nodeId)));
   if (sids.size === 0) return { displaced: [], forecast };
+  for (const sid of servedOnlyBy(nodeId, present)) forecast.frozen.add(sid);
   yield* forecast.begin();
   // The dependants on other nodes are stopped while the node is being fenced.
   forecast.apply({ type: 'node-state', nodeId, state: 'fence' });
@@ -50,6 +51,13 @@ export function* lossSteps(present: ManagerInput, nodeId: number): Generator<und
     if (displaced.length % resourcesPerStep === 0) yield;
   }
   return { displaced, forecast };
+}
+
+/** Returns the resources on other nodes whose DRBD primary has lost its disk, and works on the replica of this one. */
+function servedOnlyBy(nodeId: number, { loads, state }: ManagerInput): string[] {
+  const replicas = [...loads].flatMap(([id, { drbd = [] }]) => (id === nodeId ? [] : drbd));
+  const diskless = replicas.flatMap(({ sid, isPrimary, disk }) => (isPrimary && disk === 'Diskless' ? sid : []));
+  return diskless.filter((sid) => state.services[sid]?.drbd?.nodeIds.includes(nodeId));
 }
 
 function fateOf(resource: ServiceRecord, { starts }: Forecast, round: Round): DisplacedService {
