@@ -212,9 +212,14 @@ const maxNamed = 10;
 export function previewOf(state: ClusterState, { forecast }: PlayedReboot, plan: RebootPlan): Preview {
   const moves = [...plan.turns.flatMap((turn) => turn.moves), ...plan.refill];
   const interrupted = interruptedBy(moves, state);
-  const racing = racingMoves(forecast, moves);
+  // The plan fixes the order of the turns, so only the moves within one can race.
+  const racing = plan.turns.flatMap((turn) => {
+    const sids = new Set(turn.moves.map(({ sid }) => sid));
+    const failedMigrations = new Map([...forecast.failedMigrations].filter(([sid]) => sids.has(sid)));
+    return racingMoves({ failedMigrations }, turn.moves);
+  });
   const doubts = racing.length > 0 && {
-    unchecked: racing.map(({ sid }) => sid),
+    unchecked: [...new Set(racing.map(({ sid }) => sid))],
     warnings: [...new Set(racing.map(({ warning }) => warning))],
   };
   return { ...noEffect, ...changesOf(state, state, forecast), moves, interrupted, ...doubts, rollingReboot: plan };

@@ -234,7 +234,7 @@ function uncheckedArrivals({ loads, state }: ManagerInput, moves: readonly Previ
 }
 
 /** Moves that wait for a probe, or for their migrations to fail, choose their nodes in an order that no forecast knows. */
-export function racingMoves({ failedMigrations }: Forecast, moves: readonly PreviewedMove[]) {
+export function racingMoves({ failedMigrations }: Pick<Forecast, 'failedMigrations'>, moves: readonly PreviewedMove[]) {
   const adopted = new Set(moves.flatMap(({ sid, how }) => (how === 'adopt' ? sid : [])));
   const afterProbe = moves.flatMap(({ sid, how }) =>
     adopted.has(sid) && (how === 'migrate' || how === 'relocate') ? sid : [],
