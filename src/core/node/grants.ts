@@ -15,7 +15,13 @@ import { isPeerLeaseOnly } from '../log/membership.js';
 import { hasCaughtUp } from '../log/replica.js';
 import { isHeldByOther, limits } from '../state/cluster-state.js';
 import { type Electorate, votersOf } from '../state/electorate.js';
-import { asksForTime, handOverBreakMs, isKeptByOption, isReleasedArmed, isStalled } from './heartbeat-disk/grants.js';
+import {
+  asksForTime,
+  isKeptByOption,
+  isReleasedArmed,
+  isStalled,
+  longestDiskLeaseMs,
+} from './heartbeat-disk/grants.js';
 import { type ClusterPart, hasHeartbeatDisk, isLeaseOnly, type LocalNode } from './local-node.js';
 
 /** A heartbeat or a pulse, as a request for a lease. */
@@ -81,7 +87,9 @@ const rules: readonly GrantRule[] = [
     reason: 'handing-over',
     applies: (node, cluster, request) => isKnownOnDisk(node, cluster, request) && asksForTime(cluster, request.fromId),
     longestBreakMs: (node, cluster) =>
-      Math.max(0, ...[...cluster.disk.slots.keys()].map((nodeId) => handOverBreakMs(node, cluster, nodeId))),
+      [...cluster.disk.slots.keys()].some((nodeId) => asksForTime(cluster, nodeId))
+        ? longestDiskLeaseMs(node, cluster)
+        : 0,
   },
   {
     // It holds nothing, but cannot release its watchdog (§2.6).
@@ -93,14 +101,17 @@ const rules: readonly GrantRule[] = [
     // It cannot hand over while no view can commit.
     reason: 'stalled',
     applies: isKnownOnDisk,
-    longestBreakMs: (node, cluster) => (hasHeartbeatDisk(node) && isStalled(cluster) ? cluster.lease.leaseMs : 0),
+    longestBreakMs: (node, cluster) =>
+      hasHeartbeatDisk(node) && isStalled(cluster) ? longestDiskLeaseMs(node, cluster) : 0,
   },
   {
     reason: 'kept',
     applies: (node, cluster, request) =>
       isKnownOnDisk(node, cluster, request) && isKeptByOption(node, cluster, request.fromId),
-    longestBreakMs: (node, { lease }) =>
-      hasHeartbeatDisk(node) && node.log.committed.options.isolated === 'keep' ? lease.leaseMs / 2 : 0,
+    longestBreakMs: (node, cluster) =>
+      hasHeartbeatDisk(node) && node.log.committed.options.isolated === 'keep'
+        ? longestDiskLeaseMs(node, cluster) / 2
+        : 0,
   },
 ];
 

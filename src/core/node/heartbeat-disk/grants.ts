@@ -25,13 +25,13 @@ export function asksForTime({ disk }: ClusterPart, nodeId: number): boolean {
 }
 
 /**
- * Returns the longest break after which a node gets more time: a lease, or 0 if it asks for none. Its lease is longer than this
- * node's if `fence-bound` was shortened after it had left the view.
+ * Returns about the longest lease of the nodes on the disk, by which a break in their grants is judged. A node outside the view
+ * keeps its longer one when `fence-bound` is shortened.
  */
-export function handOverBreakMs({ log }: LocalNode, cluster: ClusterPart, nodeId: number): number {
-  if (!asksForTime(cluster, nodeId)) return 0;
-  const excessMs = (log.committed.nodes[nodeId]?.fenceBoundMs ?? 0) - cluster.times.boundMs;
-  return cluster.lease.leaseMs + Math.max(0, excessMs);
+export function longestDiskLeaseMs({ log }: LocalNode, { disk, lease, times }: ClusterPart): number {
+  const boundsMs = [...disk.slots.keys()].map((nodeId) => log.committed.nodes[nodeId]?.fenceBoundMs ?? 0);
+  const excessMs = Math.max(...boundsMs) - times.boundMs;
+  return lease.leaseMs + Math.max(0, excessMs);
 }
 
 /** While this node sees no view that can commit, a node outside cannot hand over, so its lease must not expire. */
