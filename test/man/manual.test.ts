@@ -6,6 +6,7 @@ import { metricsText } from '../../src/api/metrics.js';
 import { routes } from '../../src/api/route-table.js';
 import { serviceStates } from '../../src/core/state/service-states.js';
 import { parseConfig } from '../../src/host/config.js';
+import { activities, conditions } from '../../src/status/states.js';
 import { rows } from '../../src/status/warnings/warnings.js';
 import { healthyReport } from '../fixtures/agent/fake-agent-control.js';
 import { runHoldfast } from '../fixtures/agent/run-holdfast.js';
@@ -138,6 +139,8 @@ t.test('holdfast(8) has the options of each command', async (t) => {
 });
 
 t.test('holdfast(8) has the states of resources and nodes', async (t) => {
+  const words = [...Object.values(activities), ...Object.values(conditions)].map((each) => each.words);
+  compare(t, 'words of the status', words, firstColumn(section('holdfast.8', 'WHAT THE STATUS SAYS')));
   compare(t, 'resource states', serviceStates, firstColumn(section('holdfast.8', 'RESOURCE STATES')));
   const nodeStates = Object.keys(healthyReport.states.nodes);
   compare(t, 'node states', nodeStates, firstColumn(section('holdfast.8', 'NODE STATES')));
