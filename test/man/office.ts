@@ -65,12 +65,10 @@ export class Office {
   });
   readonly #faults = new FaultInjection(this.world, () => undefined);
 
-  static async start(): Promise<Office> {
+  static async start(sids: readonly string[] = ['vm:web', 'vm:db', 'vm:mail']): Promise<Office> {
     const office = new Office();
     await office.world.run(15_000);
-    await office.change(
-      ...['vm:web', 'vm:db', 'vm:mail'].map((sid, at) => ({ ...add(sid, { agent: '' }), nodeId: at + 1 })),
-    );
+    await office.change(...sids.map((sid, at) => ({ ...add(sid, { agent: '' }), nodeId: at + 1 })));
     await office.world.runFor(60_000);
     return office;
   }

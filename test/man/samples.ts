@@ -5,6 +5,25 @@ import { add } from '../fixtures/core/add-resource.js';
 import { doctorSample, verdictSample } from './host-samples.js';
 import { notesUntilReset, Office, resetAfter, transcript } from './office.js';
 
+/** The steps of holdfast-guide(7) from the addition of its VM on. */
+async function guideSamples(): Promise<Record<string, string>> {
+  const office = await Office.start(['vm:web']);
+  const statusAfter = async (ms: number): Promise<string> => {
+    await office.world.runFor(ms);
+    return office.run('node1', 'status');
+  };
+  const added = await statusAfter(0);
+  await office.change({ type: 'resource-move', sid: 'vm:web', kind: 'migrate', nodeId: 2 });
+  await office.world.runFor(30_000);
+  office.inject({ kind: 'power-off', nodes: [2] });
+  const lost = await statusAfter(20_000);
+  const recovered = await statusAfter(60_000);
+  office.inject({ kind: 'power-on', nodes: [2] });
+  await office.world.runFor(30_000);
+  const incidents = await office.run('node1', 'incidents');
+  return { 'guide-added': added, 'guide-lost': lost, 'guide-recovered': recovered, 'guide-incidents': incidents };
+}
+
 /** By the name of each sample's code block. */
 export async function samples(): Promise<Record<string, string>> {
   const all: Record<string, string> = {};
@@ -88,5 +107,5 @@ export async function samples(): Promise<Record<string, string>> {
   });
 
   all['no-agent'] = await transcript('node1', 'status', async () => async () => undefined);
-  return { ...all, verdict: await verdictSample() };
+  return { ...all, ...(await guideSamples()), verdict: await verdictSample() };
 }

@@ -23,7 +23,9 @@ export function examplesOf(page: string): Example[] {
   let section = '';
   marked.walkTokens(marked.lexer(page), (token) => {
     if (token.type === 'heading') section = token.text;
-    else if (token.type === 'code') examples.push({ section, text: token.text, isInline: false });
+    // A block of the language `text NAME` is a sample, which test/man compares with a simulated cluster.
+    else if (token.type === 'code' && !token.lang?.startsWith('text '))
+      examples.push({ section, text: token.text, isInline: false });
     else if (token.type === 'codespan' && /^(holdfast|virsh|systemctl|apt) /.test(token.text)) {
       examples.push({ section, text: token.raw.slice(1, -1), isInline: true });
     }
