@@ -140,10 +140,13 @@ async function measure(call: Call): Promise<Cost> {
   return { name: call.name, status, cpuMs: Math.round(totalMs() - beforeMs), turnMs: Math.round(turnMs) };
 }
 
+/** It grows with the size, or a first call at one size would be compared with a second one at another. */
+const longMs = Math.max(1_000, size / 2);
+
 /** A short call may have to collect the garbage of the one before, or to fill a cache, which would then be most of its cost. */
 async function cheaperOfTwo(call: Call): Promise<Cost> {
   const first = await measure(call);
-  if (call.request === undefined || call === start || first.cpuMs > 1_000) return first;
+  if (call.request === undefined || call === start || first.cpuMs > longMs) return first;
   const second = await measure(call);
   return { ...first, cpuMs: Math.min(first.cpuMs, second.cpuMs), turnMs: Math.max(first.turnMs, second.turnMs) };
 }
