@@ -16,6 +16,7 @@ import {
   wordsForReplica,
 } from '../core/state/drbd.js';
 import { nodeName } from '../core/state/electorate.js';
+import { resourcesIn } from './listing.js';
 import type { Found } from './warnings/found.js';
 
 export interface DrbdStatus {
@@ -44,7 +45,7 @@ export function drbdStatus(
   state: ClusterState,
   cluster: ClusterPart,
   nowMs: number,
-  services: readonly ServiceRecord[] = Object.values(state.services),
+  services: readonly ServiceRecord[] = resourcesIn(state),
 ): DrbdStatus[] {
   const recorded = services.filter(({ drbd }) => drbd !== undefined).sort((a, b) => (a.sid < b.sid ? -1 : 1));
   const loads = recorded.length === 0 ? null : loadsOf(cluster.peers, nowMs);

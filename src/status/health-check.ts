@@ -2,6 +2,7 @@
 
 import { withoutRemedy } from '../core/problem.js';
 import type { ReportInput } from './input.js';
+import { resourcesIn, withOneListing } from './listing.js';
 import type { Warning } from './report.js';
 import { allWarnings } from './warnings/warnings.js';
 
@@ -17,6 +18,10 @@ export interface Health {
 }
 
 export function healthOf(input: ReportInput): Health {
+  return withOneListing(() => verdictOn(input));
+}
+
+function verdictOn(input: ReportInput): Health {
   const { warnings: all, mutedWarnings } = allWarnings(input, (find) => find(), 'health');
   const warnings = ['problem', 'warning'].flatMap((wanted) => all.filter(({ level }) => level === wanted));
   const [first] = warnings;
@@ -34,6 +39,6 @@ export function healthOf(input: ReportInput): Health {
 function allIsWell({ node: { log } }: ReportInput): string {
   const nodes = Object.values(log.committed.nodes).filter(({ state }) => state !== 'gone');
   const online = nodes.filter(({ state }) => state === 'online');
-  const running = Object.values(log.committed.services).filter((each) => each.running);
+  const running = resourcesIn(log.committed).filter((each) => each.running);
   return `nodes online: ${online.length} of ${nodes.length}, resources running: ${running.length}`;
 }

@@ -6,6 +6,7 @@ import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { isShutDown } from '../core/state/cluster-shutdown.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
 import { isSameHost } from '../core/state/cluster-state.js';
+import { resourcesIn } from './listing.js';
 
 export interface ResourceFaults {
   /** Those that should run and are not known to, in a stable order; null if this node has no quorum, and cannot know. */
@@ -36,7 +37,7 @@ function downIn(state: ClusterState, cluster: ClusterPart, nowMs: number): strin
     const runs = now === 'migrate' || (now === 'started' && running && !hasRebooted(cluster, service));
     return !runs || (exceptions.get(nodeId)?.has(sid) ?? true);
   };
-  return Object.values(state.services)
+  return resourcesIn(state)
     .filter(isDown)
     .map(({ sid }) => sid);
 }

@@ -42,6 +42,7 @@ import { heartbeatDiskStatus } from './heartbeat-disk/verdict.js';
 import { type BlockedByNode, presentProtection, type ReportInput } from './input.js';
 import { interpreted } from './interpretation.js';
 import { isolationOf } from './isolation.js';
+import { resourcesIn, withOneListing } from './listing.js';
 import { lossStatus } from './losses.js';
 import { failoverTimes, reportedDetails } from './node-details.js';
 import { withDeviceTimes } from './quorum-device.js';
@@ -69,6 +70,10 @@ import { warningTable } from './warnings/table.js';
 import { allWarnings } from './warnings/warnings.js';
 
 export function statusReport(input: ReportInput): StatusReport {
+  return withOneListing(() => reportOn(input));
+}
+
+function reportOn(input: ReportInput): StatusReport {
   const { node, nowMs } = input;
   const { cluster } = node;
   const gaps: Problem[] = [];
@@ -86,13 +91,13 @@ export function statusReport(input: ReportInput): StatusReport {
       ...reasonsToStay(staying),
     ]),
   };
-  const services = Object.values(node.log.committed.services)
+  const services = [...resourcesIn(node.log.committed)]
     .sort((a, b) => (a.sid < b.sid ? -1 : 1))
     .map((service) => serviceStatus(cluster, service, details));
   const nodes = cluster?.electorate.nodes ?? [];
   const rollingReboot = orElse(null, gaps, () => (round ? rollingRebootStatus(round) : null));
   const facts = {
-    ...statusSummary({ ...input, blocked: staying }, gaps),
+    ...summaryOf({ ...input, blocked: staying }, gaps),
     nodes: cluster === null ? [] : nodes.map(({ nodeId }) => nodeStatus(input, cluster, nodeId, staying)),
     badLinks: cluster === null ? [] : badLinkStatus(cluster, nowMs),
     services,
@@ -112,7 +117,11 @@ function orElse<Value>(fallback: Value, gaps: Problem[], compute: () => Value): 
   }
 }
 
-export function statusSummary(given: ReportInput, gaps: Problem[] = []): StatusSummary {
+export function statusSummary(input: ReportInput): StatusSummary {
+  return withOneListing(() => summaryOf(input, []));
+}
+
+function summaryOf(given: ReportInput, gaps: Problem[]): StatusSummary {
   const input = {
     ...given,
     get gap() {
@@ -191,7 +200,7 @@ function countStates({ nodes, services }: ClusterState, electorate: Votes): Stat
   const byState = { online: 0, maintenance: 0, unknown: 0, released: 0, fence: 0, fenced: 0, gone: 0 };
   for (const { nodeId } of electorate.nodes) byState[nodeStateShown(nodes[nodeId])]++;
   const resources = zeros(serviceStates);
-  for (const { state } of Object.values(services)) resources[state]++;
+  for (const { state } of resourcesIn({ services })) resources[state]++;
   return { nodes: byState, resources };
 }
 
@@ -242,7 +251,7 @@ function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, st
   // A node that cannot measure its load reports zeros.
   const measured = reported?.node.cpus === 0 && reported.node.memoryBytes === 0 ? null : reported;
   const record = node.log.committed.nodes[nodeId];
-  const services = Object.values(node.log.committed.services);
+  const services = resourcesIn(node.log.committed);
   const peer = cluster.peers.get(nodeId);
   const isHeard = peer !== undefined && isLive(peer, cluster.selfId, nowMs);
   const failover = failoverTimes(node, cluster, nodeId);
@@ -298,7 +307,7 @@ function nodeStateShown(record: NodeRecord | undefined): NodeStatus['state'] {
 function takeoverIn({ node, nowMs }: ReportInput, cluster: ClusterPart, nodeId: number): number | null {
   const record = node.log.committed.nodes[nodeId];
   const inView = cluster.replica.view?.members.some((member) => member.nodeId === nodeId) ?? true;
-  const holds = Object.values(node.log.committed.services).some((s) => s.nodeId === nodeId && needsFencing(s.state));
+  const holds = resourcesIn(node.log.committed).some((s) => s.nodeId === nodeId && needsFencing(s.state));
   if (record === undefined || inView || !holds || !selfFences(record) || record.fencedBootIds.includes(record.bootId))
     return null;
   const reports = managerInput(node, cluster, nowMs).silences.get(nodeId) ?? [];

@@ -4,6 +4,7 @@ import type { ClusterPart } from '../../core/node/local-node.js';
 import { problem } from '../../core/problem.js';
 import type { ClusterState, ServiceRecord } from '../../core/state/cluster-state.js';
 import type { ReportInput } from '../input.js';
+import { resourcesIn } from '../listing.js';
 import { resourceFaults } from '../resource-faults.js';
 import type { Found } from './found.js';
 
@@ -17,7 +18,9 @@ function isPassing({ nodes }: ClusterState, { state, nodeId, failedStarts }: Ser
 export function downWarnings({ node, nowMs }: ReportInput, passing: boolean): Found[] {
   const { committed } = node.log;
   // One that could not be stopped is in error, too.
-  const failed = Object.values(committed.services).flatMap(({ sid, state }) => (state === 'error' ? sid : []));
+  const failed = resourcesIn(committed)
+    .filter(({ state }) => state === 'error')
+    .map(({ sid }) => sid);
   return [...new Set([...(resourceFaults(node, nowMs).down ?? []), ...failed])].flatMap((sid) => {
     const service = committed.services[sid];
     if (service === undefined || isPassing(committed, service) !== passing) return [];

@@ -12,19 +12,20 @@ import { nodeName } from '../../core/state/electorate.js';
 import { unstoredProblem } from '../../core/state/unstored.js';
 import { counted } from '../../core/text.js';
 import type { ReportInput } from '../input.js';
+import { resourcesIn } from '../listing.js';
 import { problemIn } from '../remedies.js';
 import type { Found } from './found.js';
 
 export function removalWarnings({ log: { committed } }: LocalNode): Found[] {
-  return Object.values(committed.services).flatMap(({ sid, removing, stopFailed, nodeId }) => {
-    if (!removing || !stopFailed) return [];
+  const stuck = resourcesIn(committed).filter(({ removing, stopFailed }) => removing && stopFailed);
+  return stuck.map(({ sid, nodeId }) => {
     const text = `${sid} was removed, but may still be running on ${committed.nodes[nodeId ?? 0]?.name}, which cannot stop it`;
     return { ...problem(text, confirmRemoval(sid)), subjects: [sid] };
   });
 }
 
 export function unstoredWarnings({ log: { committed } }: LocalNode): Found[] {
-  return Object.values(committed.services).flatMap(({ sid, unstored }) => {
+  return resourcesIn(committed).flatMap(({ sid, unstored }) => {
     if (unstored === undefined) return [];
     return { ...unstoredProblem(committed, sid, unstored), subjects: [sid] };
   });
@@ -45,7 +46,7 @@ export function unknownWarnings(cluster: ClusterPart, { node: { log } }: ReportI
     const all = nodeId === selfId ? unseen(lrm) : (peers.get(nodeId)?.heartbeat?.lrm.unseen ?? []);
     return all.map(({ sid, detail }) => warning(nodeId, sid, detail));
   });
-  const vanished = Object.values(log.committed.services).filter((each) => each.hasVanished && isWanted(each));
+  const vanished = resourcesIn(log.committed).filter((each) => each.hasVanished && isWanted(each));
   return [...reported, ...vanished.map(({ sid, reason }) => warning(replica.view?.leaderId ?? 0, sid, reason))];
 }
 
