@@ -313,7 +313,7 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
   'useless-after-boot': {
     flaw: 'A VM returns to a node that has just booted, and has not checked its storage yet.',
     file: 'src/core/placement/filters.ts',
-    code: 'running && node.isUnchecked(sid)',
+    code: 'each?.isUnchecked(sid)',
     replacement: 'false',
   },
   'useless-moved-frozen': {
