@@ -20,6 +20,7 @@ export type Row = readonly [beginning: string, action: Action];
 export const onNode1: Action = (reader, text) => reader.type(1, text);
 export const onEveryNode: Action = (reader, text) => Promise.all(nodes.map((node) => reader.type(node, text)));
 export const isOutput: Action = (reader, text) => reader.see(text);
+const wasOutput: Action = async (reader, text) => reader.hasSeen(text);
 /** The lab's hosts have no time server, of which it warns. */
 const doctor: Action = async (reader, text) => {
   const printed = await reader.type(1, text, [exitCodes.done, exitCodes.warned]);
@@ -121,10 +122,13 @@ const numbered: readonly Row[] = [
   ['apt update', onEveryNode],
   ['sed -i', onEveryNode],
   ['holdfast cluster create', createCluster],
+  ['created the cluster', wasOutput],
   ['holdfast cluster join', joinCluster],
+  ['node3 is in the cluster', wasOutput],
   ['holdfast status', onNode1],
   ['quorum OK', isOutput],
   ['holdfast watchdog list', validateEachWatchdog],
+  ['holdfast watchdog validate --result', prints(2, /^\s+resets this node \(validated /m)],
   ['holdfast status', prints(1, /^(?!.*not validated).*\nwatchdog [^\n]*i6300ESB/s)],
   ['mkdir -p /storage', onEveryNode],
   ['qemu-img create', onNode1],
@@ -137,6 +141,7 @@ const numbered: readonly Row[] = [
   ['vm:web is running on node2', seeMigration],
   ['holdfast watch', async (reader, text) => (reader.watch = reader.open(1, text))],
   ['systemctl poweroff', failOver],
+  ['node     node2 is unreachable', wasOutput],
   ['holdfast incidents', prints(3, /vm:web/)],
   ['holdfast why', (reader, text) => reader.type(2, text)],
   ['holdfast remove', onNode1],
@@ -169,6 +174,7 @@ async function failOver(reader: Reader, text: string): Promise<void> {
   await eventually('the state fence', async () => (await lab.status(1))?.services[0]?.state === 'fence');
   const node = await eventually('the VM to start on another node', () => lab.runsOn('vm:web', [1, 3]));
   assert.match(await lab.shell(node, 'virsh domstate web'), /^running/);
+  await eventually("'watch' to report the VM", () => watch.screen().includes('vm:web is running'));
   watch.press('\x03');
   await watch.ended;
   await lab.boot(2);

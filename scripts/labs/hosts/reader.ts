@@ -1,5 +1,6 @@
 /** A reader of the guide, who types its commands into terminals on the nodes and answers their questions. */
 
+import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync } from 'node:fs';
@@ -27,6 +28,8 @@ export class Reader {
   watch: Terminal | null = null;
   /** The command that was typed last on node1, which the reader repeats while waiting for some output. */
   #last = '';
+  /** The output of the command that has ended last. */
+  #lastScreen = '';
 
   /** @param deb the package that `scripts/package` has built */
   constructor(
@@ -64,6 +67,7 @@ export class Reader {
     ssh.stdin.on('error', () => undefined);
     const ended = once(ssh, 'close').then(([code]): number | null => {
       appendFileSync(join(this.lab.directory, 'terminals.log'), `${nameOf(node)}# ${command}\n${screen()}[${code}]\n`);
+      this.#lastScreen = screen();
       return code;
     });
     return { ended, screen, press };
@@ -86,6 +90,16 @@ export class Reader {
       if (node === 1) this.#last = command;
     }
     return printed;
+  }
+
+  /** Checks that a command which cannot be repeated has just printed these lines, in order. `...` ends a shortened one. */
+  hasSeen(lines: string): void {
+    let rest = this.#lastScreen;
+    for (const line of lines.split('\n')) {
+      const at = rest.indexOf(line.replace(/\.\.\.$/, ''));
+      assert(at >= 0, `'${line}' is not at its place in:\n${this.#lastScreen}`);
+      rest = rest.slice(at + 1);
+    }
   }
 
   /** Repeats a command until it prints each of these lines, to which it may add a remark. */
