@@ -28,5 +28,5 @@ export function errorInReason(reason: string): string {
 
 /** For a node that may run resources without an armed watchdog. */
 export function remedyForUnfenceable(name: string): string {
-  return `start its agent, or check that it is powered off, then run 'holdfast confirm-off ${name}'`;
+  return `start its agent; if you cannot, make sure that it is powered off, and run 'holdfast confirm-off ${name}'`;
 }

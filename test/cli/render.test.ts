@@ -295,6 +295,11 @@ t.test('timing', async (t) => {
     'What it costs:',
     '  a cost',
   ]);
+  const none = { boundMs: null, failoverMs: null, costs: [], text: 'a risk' };
+  t.same(renderTiming({ ...fittingTiming, shortestBound: none }, plain).slice(-2), [
+    'Do not shorten the fence bound:',
+    '  a risk',
+  ]);
   t.same(renderTiming(fittingTiming, plain), [
     'NAME             VALUE  SOURCE',
     'fenceBoundMs  60000 ms  configuration',
@@ -388,8 +393,8 @@ t.test('nodes in maintenance, shutting down, lost and gone', async (t) => {
     [{ mode: 'restart' }, /^lrm node2 \(idle, about to reboot, /],
     [{ state: 'released', mode: 'shutdown' }, /^lrm node2 \(released, UNPROT/],
     [{ state: 'gone' }, /^lrm node2 \(gone, /],
-    [{ state: 'unknown', unprotected: true }, /check that it is powered off, then run 'holdfast confirm-off node2'/],
-    [{ state: 'fence', unprotected: true }, /check that it is powered off, then run 'holdfast confirm-off node2'/],
+    [{ state: 'unknown', unprotected: true }, /sure that it is powered off, and run 'holdfast confirm-off node2'/],
+    [{ state: 'fence', unprotected: true }, /sure that it is powered off, and run 'holdfast confirm-off node2'/],
     [{ state: 'fenced', unprotected: true }, /^lrm node2 \(fenced, UNPROT(?!.*confirm-off)/],
   ];
   for (const [changes, pattern] of cases) {

@@ -25,12 +25,13 @@ export function renderTiming(report: TimingReport, paint: Paint): readonly strin
   const result = report.fits ? paint('good', 'These times are consistent.') : paint('bad', 'Warnings:');
   const indented = (sentence: string): string => `  ${printable(sentence)}`;
   const advice = report.shortestBound;
+  const heading = advice?.boundMs === null ? 'Do not shorten the fence bound:' : 'The shortest safe fence bound:';
   return [
     ...table,
     '',
     result,
     ...report.problems.map(indented),
-    ...(advice === undefined ? [] : ['', 'The shortest safe fence bound:', indented(advice.text)]),
+    ...(advice === undefined ? [] : ['', heading, indented(advice.text)]),
     ...(advice?.costs.length ? ['What it costs:', ...advice.costs.map(indented)] : []),
   ];
 }

@@ -123,7 +123,7 @@ export function renderValidation(validation: Validation, why: string | null, pai
     ...(timeLeftS === null ? [] : [`time left after a pet: ${timeLeftS} s`]),
     ...(pets === null
       ? []
-      : [`a pet takes ${pets.medianMs.toFixed(3)} ms, at most ${pets.maxMs.toFixed(3)} ms of ${pets.count}`]),
+      : [`a pet takes ${pets.medianMs.toFixed(3)} ms; the slowest of ${pets.count} took ${pets.maxMs.toFixed(3)} ms`]),
     ...(validation.verdict === 'resets' ? burnInLines(validation, paint) : []),
   ]);
 }
@@ -171,13 +171,7 @@ const verdictWords: Readonly<Record<Validation['verdict'], string>> = {
   'reset-under-load': 'RESET UNDER LOAD',
 };
 
-function verdictLine(validation: Validation, paint: Paint): string {
-  const { verdict, measuredMs, uncertaintyMs, kappa } = validation;
-  const time =
-    measuredMs === null || uncertaintyMs === null
-      ? ''
-      : `, after ${seconds(measuredMs)} ± ${seconds(uncertaintyMs)} with a timeout of ${validation.timeoutS} s`;
-  const factor = kappa === null ? '' : `, kappa ${kappa}`;
+function verdictLine({ verdict, when, sentence }: Validation, paint: Paint): string {
   const words = paint(verdict === 'resets' ? 'good' : 'bad', verdictWords[verdict]);
-  return `${words}${time}${factor} (validated ${localTime(Date.parse(validation.when))}): ${printable(validation.sentence)}`;
+  return `${words} (validated ${localTime(Date.parse(when))}): ${printable(sentence)}`;
 }

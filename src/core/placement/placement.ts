@@ -107,7 +107,8 @@ function staying({ query, set, asker }: Situation, nodes: readonly PlacementNode
   const node = query.isSticky ? nodes.find(({ nodeId }) => nodeId === asker.nodeId) : undefined;
   if (node === undefined) return null;
   const rest = set.failback ? '' : ', and does not fail back automatically';
-  if (asker.unusedNode === undefined) return { node, reason: `it was on ${node.name} before${rest}` };
+  if (asker.unusedNode === undefined)
+    return { node, reason: `${asker.isActive ? 'it has no reason to move' : `it was on ${node.name} before`}${rest}` };
   // A resource on DRBD gets the node on which it is added, even if nobody asks for that.
   const isRequested = asker.unusedNode === 'requested' && node.replicaOf?.(asker.sid) === undefined;
   return {

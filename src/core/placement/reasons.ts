@@ -34,8 +34,10 @@ function remarksOn({ context, set, asker }: Situation, node: PlacementNode): str
   const remarks: string[] = [];
   const level = classOf(set, node);
   const verb = choice?.strict && choice.classes.length === 1 ? 'allows' : 'prefers';
-  if (choice !== null && level >= 0)
-    remarks.push(`${nameOfChoice(choice)} ${verb} ${level === 0 ? node.name : list(choice.classes[0] ?? [])}`);
+  if (choice !== null && level >= 0) {
+    const favoured = level === 0 ? node.name : `${list(choice.classes[0] ?? [])} to ${node.name}`;
+    remarks.push(`${nameOfChoice(choice)} ${verb} ${favoured}`);
+  }
   if (asker.nodeId === node.nodeId) remarks.push(`${asker.sid} is on ${node.name} now`);
   if (asker.originNodeId === node.nodeId) remarks.push(`it returns to ${node.name} after maintenance`);
   if (node.unavailable === null)

@@ -582,7 +582,7 @@ export const clusterOptions = {
     default: '',
     syntax: { pattern: { test: isNetwork }, rule: 'a network such as 10.1.0.0/24 or fd00:1::/64' },
     pveName: 'migration-network',
-    help: 'The network for live migration, such as 10.1.0.0/24; empty for that of the host names',
+    help: 'The network for live migration; empty for that of the host names',
     since: 5,
   },
   /** For each live migration; 0 for no limit. */

@@ -353,10 +353,7 @@ t.test('the printed list, and a printed verdict', async (t) => {
     text,
     /^unknown board\n\/dev\/watchdog0\n\tevil\\x1b\[31m, driver i6300esb\n\tarmed, 7 s left, timeout 30 s \(1 to 2046\)/,
   );
-  t.match(
-    text,
-    /resets this node, after 10\.1 s ± 0\.3 s with a timeout of 10 s, kappa 1 \(validated 2026-11-2\d \d\d:\d0:00 /,
-  );
+  t.match(text, /resets this node \(validated 2026-11-2\d \d\d:\d0:00 .*\): it reset this machine\n/);
   t.match(text, /Software Watchdog, driver softdog \(not hardware: it cannot reset a hung kernel\)/);
   t.match(text, /open by pid 12 \(watchdogd\)/);
   t.match(text, /a verdict that is no longer valid \(it was done with the driver i6300esb\)/);
@@ -364,7 +361,7 @@ t.test('the printed list, and a printed verdict', async (t) => {
   const told = renderValidation(validation, null, plain).join('\n');
   t.match(
     told,
-    /timeouts: 2 s refused, 5 s becomes 6 s\n\ttime left after a pet: 9 s\n\ta pet takes 0\.123 ms, at most 1\.500 ms of 50\n\tunder load: not tested .*\n\tcrashed kernel: not tested/,
+    /timeouts: 2 s refused, 5 s becomes 6 s\n\ttime left after a pet: 9 s\n\ta pet takes 0\.123 ms; the slowest of 50 took 1\.500 ms\n\tunder load: not tested .*\n\tcrashed kernel: not tested/,
   );
   t.notOk(told.includes('\u001b'));
 });
