@@ -30,7 +30,7 @@ export async function migrationFindings(host: VmHost, vm: Vm, path: string | nul
   const found = await refusals(host, vm, readDomain(live), path);
   if (devices === '') return found;
   const definition = joinDefinition({ xml: withDevices(vm.cluster.xml, devices), state: {} });
-  const { unsafe } = await host.disks.check(readDomain(definition), { ...vm.resource, definition });
+  const { unsafe } = await host.disks.check(host.libvirt, readDomain(definition), { ...vm.resource, definition });
   const lost = lostDisks(vm, devices).map((each): Finding => ({ ...each, effect: 'advice' }));
   return [...found, ...(unsafe === null ? [] : [refusal(unsafe)]), ...lost];
 }

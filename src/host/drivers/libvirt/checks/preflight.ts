@@ -32,7 +32,7 @@ export class Preflight {
   async findings(domain: Domain, resource?: ResourceDefinition): Promise<Finding[]> {
     const unknown = await this.capabilities.problemWith(domain.hardware).catch(() => null);
     const objects = await this.#missingObjects(domain);
-    const { findings, onDemand, unsafe } = await this.#disks.check(domain, resource);
+    const { findings, onDemand, unsafe } = await this.#disks.check(this.#libvirt, domain, resource);
     const missing = [
       ...(await this.#requirements.missingFor(domain, onDemand)),
       ...objects,

@@ -9,6 +9,7 @@ import { type Problem, problem } from '../../../../core/problem.js';
 import type { Mount } from '../../../os/mounts.js';
 import { parseXml } from '../../../os/xml.js';
 import { devicesOf, isWritableDisk } from '../domain.js';
+import type { Libvirt } from '../libvirt.js';
 
 /** The file systems that libvirt takes to be shared (virFileIsSharedFS), as the mount table names them. */
 const sharedTypes: readonly string[] = [
@@ -28,12 +29,16 @@ const sharedTypes: readonly string[] = [
   'smb3',
 ];
 
+/** The first libvirt that reads `shared_filesystems`, as it numbers its versions. An older one ignores the setting. */
+const declaredSince = 10_009_000;
+
 /**
  * Returns null if libvirt would not object.
  * @param mounts of the writable disks that are files
  * @param root prefix of /etc, for tests
  */
 export async function unsafeMigration(
+  libvirt: Pick<Libvirt, 'version'>,
   definition: string,
   mounts: ReadonlyMap<string, Pick<Mount, 'type'>>,
   root: string,
@@ -44,18 +49,19 @@ export async function unsafeMigration(
     return problem(`${refused} it uses an NVMe disk of the host`, "use 'holdfast relocate', which restarts it");
   }
   const unshared = [...mounts].filter(([, { type }]) => !sharedTypes.includes(type));
-  const declared = unshared.length === 0 ? [] : await declaredShared(root);
+  const declared = unshared.length === 0 ? [] : await declaredShared(libvirt, root);
   const found = unshared.find(([file]) => !declared.some((directory) => file.startsWith(join(directory, '/'))));
   if (found === undefined) return null;
   const [file, { type }] = found;
   return problem(
     `${refused} it does not know the file system of ${file} (${type}) to be shared`,
-    'move the disk to shared storage, or if it is shared, add its directory to shared_filesystems in qemu.conf',
+    'move the disk to shared storage such as NFS; if it is shared already, see holdfast-vm(7)',
   );
 }
 
-async function declaredShared(root: string): Promise<string[]> {
+async function declaredShared(libvirt: Pick<Libvirt, 'version'>, root: string): Promise<string[]> {
   const text = await readFile(join(root, 'etc/libvirt/qemu.conf'), 'utf8').catch(() => '');
   const [, items = ''] = /^\s*shared_filesystems\s*=\s*\[([^\]]*)\]/m.exec(text.replaceAll(/^\s*#.*/gm, '')) ?? [];
+  if (items === '' || (await libvirt.version()) < declaredSince) return [];
   return [...items.matchAll(/["'](\/[^"']*)["']/g)].map(([, directory = '']) => directory);
 }

@@ -15,6 +15,7 @@ import type { Volume } from '../../../storage/volume.js';
 import type { Requirements } from '../checks/requirements.js';
 import { unsafeMigration } from '../checks/unsafe-migration.js';
 import type { Domain, Image } from '../domain.js';
+import type { Libvirt } from '../libvirt.js';
 import { mayUse } from '../qemu-process.js';
 import { type LockWait, LockWaits } from './lock-waits.js';
 import { networkSourceOf } from './network-sources.js';
@@ -53,6 +54,7 @@ export class VmDisks {
    * the storage does not answer.
    */
   async check(
+    libvirt: Libvirt,
     domain: Domain,
     resource?: ResourceDefinition,
   ): Promise<{ readonly findings: Finding[]; readonly onDemand: string[]; readonly unsafe: Problem | null }> {
@@ -65,7 +67,8 @@ export class VmDisks {
         isWritten && mount ? [[label, mount] as const] : [],
       ),
     );
-    const unsafe = resource === undefined ? null : await unsafeMigration(resource.definition, mounts, this.#root);
+    const unsafe =
+      resource === undefined ? null : await unsafeMigration(libvirt, resource.definition, mounts, this.#root);
     return { findings: findings.flat(), onDemand: onDemand.map(({ volume }) => volume.label), unsafe };
   }
 
