@@ -40,7 +40,10 @@ export function renderFindings(findings: readonly (Finding | Outlook)[], paint: 
   return [
     summaryOf(findings),
     ...lines,
-    ...next.flatMap(({ text, remedy }) => section('Next step', [printable(remedy ?? text)])),
+    // A remedy such as "put the value in quotes" says nothing without its cause.
+    ...next.flatMap(({ text, remedy }) =>
+      section('Next step', [text, ...(remedy === null ? [] : [`-> ${remedy}`])].map(printable)),
+    ),
   ];
 }
 

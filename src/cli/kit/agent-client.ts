@@ -48,7 +48,7 @@ interface Reply {
 }
 
 const causes: Readonly<Record<string, Problem>> = {
-  ENOENT: problem('there is no such socket', 'start holdfastd, or name its socket with --socket'),
+  ENOENT: problem('there is no such socket', "start holdfastd with 'systemctl start holdfast', or check --socket"),
   EACCES: problem('you have no permission to open it', 'run this as root, or check the permissions of its directory'),
   ECONNREFUSED: problem('no process is listening on it', 'start holdfastd, and check its journal for why it exited'),
   ENOTSOCK: problem('it is not a socket', 'check --socket and HOLDFAST_SOCKET'),

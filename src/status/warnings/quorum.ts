@@ -126,7 +126,7 @@ function wordsFor(stall: Stall, cluster: ClusterPart, nowMs: number): Problem {
       'there is no quorum, so nothing can be committed and this status may be out of date',
       obstacle === onlyWitnesses
         ? obstacle.remedy
-        : `bring back the missing nodes${obstacle === null ? `, or ${forceQuorum} if they are off for good` : ''}`,
+        : `bring back the missing nodes, or this node's connection to them${obstacle === null ? `; only if they are powered off for good, ${forceQuorum}` : ''}`,
     );
   if (stall.cause === 'no-view' && logConflicts(cluster, nowMs).length > 0)
     return problem('this node cannot commit while the logs are in conflict');

@@ -130,7 +130,7 @@ t.test('the status of a lone node without a store does not suggest force-quorum'
   world.node(1).powerOn();
   await world.runFor(40_000);
   const remedies = statusOf(world.node(1)).warnings.flatMap(({ about, remedy }) => (about === 'quorum' ? remedy : []));
-  t.strictSame(remedies, ['bring back the missing nodes']);
+  t.strictSame(remedies, ["bring back the missing nodes, or this node's connection to them"]);
 });
 
 t.test('a log that is halted at its first entry does not join another cluster', async (t) => {

@@ -356,6 +356,9 @@ function needsOf(device: XmlElement, vmName: string, devices: readonly XmlElemen
   }
 }
 
+/** It does not say to create the disk, because the VM would then start without its data. */
+export const restoreDisk = 'mount its storage, or restore the file';
+
 function needsOfDisk(disk: XmlElement, vmName: string, devices: readonly XmlElement[]): Need[] {
   const { file, pool } = readDisk(disk);
   if (isOptional(disk, devices)) return [];
@@ -364,7 +367,7 @@ function needsOfDisk(disk: XmlElement, vmName: string, devices: readonly XmlElem
     return [{ files: [`${activePools}/${pool}.xml`], problem }];
   }
   if (file === null) return [];
-  if (!isRemovable(disk)) return [{ files: [file], problem: `its disk ${file} is missing: mount or create it` }];
+  if (!isRemovable(disk)) return [{ files: [file], problem: `its disk ${file} is missing: ${restoreDisk}` }];
   const drive = attributeOf(childOf(disk, 'target'), 'dev');
   const remedy = `copy it, or run 'virsh change-media ${vmName} ${drive} --eject --config'`;
   return [{ files: [file], problem: `the medium ${file} in its drive is missing: ${remedy}` }];

@@ -285,7 +285,7 @@ t.test('a check finds what a VM lacks on this node, and what would start it at b
   const large = definition.replace('>2<', '>9000000<').replace('</domain>', `${devices}</domain>`);
   const findings = await driver.check({ ...vm, definition: large });
   t.match(findings, [
-    { text: `its disk ${disk}/b.img is missing: mount or create it`, effect: 'cannot-run-yet' },
+    { text: `its disk ${disk}/b.img is missing: mount its storage, or restore the file`, effect: 'cannot-run-yet' },
     { text: /^the network bridge no-such-bridge is missing/, effect: 'cannot-run-yet' },
     { text: /^it needs 9216000000 MiB of memory/, effect: 'cannot-run-yet' },
   ]);

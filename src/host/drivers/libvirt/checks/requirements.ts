@@ -8,7 +8,7 @@ import { type CommandRunner, runChild } from '../../../os/process.js';
 import { parseXml } from '../../../os/xml.js';
 import { Inspections, isPlainPath } from '../../../storage/inspections.js';
 import { backingFilesOf } from '../disks/backing-files.js';
-import { activePools, childOf, type Disk, type Domain } from '../domain.js';
+import { activePools, childOf, type Disk, type Domain, restoreDisk } from '../domain.js';
 import { missingAddresses, missingForTuning } from './host-limits.js';
 
 /** libvirt knows only the logical volumes that were active when it last read their pool. */
@@ -34,7 +34,7 @@ export class Requirements {
     const nodeMiB = Math.floor(totalmem() / 1024 ** 2);
     const volumes = (await this.filesOf(disks.filter(({ pool }) => pool !== null))).map((file) => ({
       files: [file],
-      problem: `its disk ${file} is missing: ${file.startsWith('/dev/') ? poolRemedy : 'mount or create it'}`,
+      problem: `its disk ${file} is missing: ${file.startsWith('/dev/') ? poolRemedy : restoreDisk}`,
     }));
     const chain = [...(await this.filesOf(domain.backingFiles)), ...(await this.unlistedBackingFiles(domain))];
     const backing = chain.map((file) => ({
