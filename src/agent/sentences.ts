@@ -40,7 +40,7 @@ export function describe(command: Command, name: Name): string {
     case 'options-set':
       // See core/node/shutdown/agent-end.ts.
       if (Object.keys(command.changes).length === 0)
-        return 'an agent made sure that the cluster knows of its stop; this changes nothing';
+        return 'an agent that is stopping checked that the other nodes know; this changes nothing';
       return `options were changed: ${Object.entries<ClusterOption>(clusterOptions)
         .filter(([name]) => Object.hasOwn(command.changes, name))
         .map(

@@ -297,7 +297,7 @@ t.test('timing', async (t) => {
   ]);
   const none = { boundMs: null, failoverMs: null, costs: [], text: 'a risk' };
   t.same(renderTiming({ ...fittingTiming, shortestBound: none }, plain).slice(-2), [
-    'Do not shorten the fence bound:',
+    'No shorter fence bound is safe now:',
     '  a risk',
   ]);
   t.same(renderTiming(fittingTiming, plain), [

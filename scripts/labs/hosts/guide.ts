@@ -132,6 +132,7 @@ const numbered: readonly Row[] = [
   ['holdfast status', prints(1, /^(?!.*not validated).*\nwatchdog [^\n]*i6300ESB/s)],
   ['mkdir -p /storage', onEveryNode],
   ['qemu-img create', onNode1],
+  ['added vm:web', wasOutput],
   ['holdfast check', onNode1],
   ['vm:web on node1', isOutput],
   ['holdfast status', onNode1],

@@ -25,7 +25,7 @@ export function renderTiming(report: TimingReport, paint: Paint): readonly strin
   const result = report.fits ? paint('good', 'These times are consistent.') : paint('bad', 'Warnings:');
   const indented = (sentence: string): string => `  ${printable(sentence)}`;
   const advice = report.shortestBound;
-  const heading = advice?.boundMs === null ? 'Do not shorten the fence bound:' : 'The shortest safe fence bound:';
+  const heading = advice?.boundMs === null ? 'No shorter fence bound is safe now:' : 'The shortest safe fence bound:';
   return [
     ...table,
     '',

@@ -39,7 +39,10 @@ t.test('a fault on another node names that node, sets the exit code and is the n
     { level: 'warning', text: /^node3: nothing starts the agent/, nodes: ['node3'] },
   ]);
   t.equal(exitCodeFor(cluster(facts)), 7);
-  t.equal(renderFindings(cluster(facts), plain).at(-1)?.trim(), "on node3, run 'systemctl enable holdfast'");
+  t.strictSame(renderFindings(cluster(facts), plain).slice(-2), [
+    '\tboot: nothing starts the agent at boot (holdfast.service is disabled)',
+    "\t-> on node3, run 'systemctl enable holdfast'",
+  ]);
 });
 
 t.test("another node's fault rules out a good verdict on the cluster", async (t) => {
