@@ -170,14 +170,21 @@ async function seeMigration(reader: Reader): Promise<void> {
 async function failOver(reader: Reader, text: string): Promise<void> {
   const { lab, watch } = reader;
   assert(watch !== null);
-  await reader.type(2, text, [lostConnection]);
-  await eventually("'watch' to report node2", () => /node2.*unreachable/.test(watch.screen()));
-  await eventually('the state fence', async () => (await lab.status(1))?.services[0]?.state === 'fence');
-  const node = await eventually('the VM to start on another node', () => lab.runsOn('vm:web', [1, 3]));
-  assert.match(await lab.shell(node, 'virsh domstate web'), /^running/);
-  await eventually("'watch' to report the VM", () => watch.screen().includes('vm:web is running'));
-  watch.press('\x03');
-  await watch.ended;
+  const untilWatched = (pattern: RegExp) =>
+    eventually(`'watch' to print ${pattern}`, () => pattern.test(watch.screen()));
+  try {
+    await untilWatched(/waiting for events/);
+    await reader.type(2, text, [lostConnection]);
+    await untilWatched(/node2.*unreachable/);
+    await eventually('the state fence', async () => (await lab.status(1))?.services[0]?.state === 'fence');
+    const node = await eventually('the VM to start on another node', () => lab.runsOn('vm:web', [1, 3]));
+    assert.match(await lab.shell(node, 'virsh domstate web'), /^running/);
+    await untilWatched(/node2 is fenced.*vm:web is running/s);
+  } finally {
+    // A terminal is logged when its command ends.
+    watch.press('\x03');
+    await watch.ended;
+  }
   await lab.boot(2);
   await lab.untilWhole();
 }

@@ -295,14 +295,16 @@ export class AgentClient {
 
   /**
    * Yields the events from now on, until the caller leaves the loop or aborts.
+   * @param onConnected is called when no later event can be missed
    * @throws HF_UNREACHABLE if the agent ends the stream or sends nothing for 40 s
    */
-  async *events(signal: AbortSignal): AsyncGenerator<AgentEvent> {
+  async *events(signal: AbortSignal, onConnected?: () => void): AsyncGenerator<AgentEvent> {
     try {
       const response = await this.#stream('/v1/events', signal);
       response.socket.setTimeout(silenceMs, () =>
         response.destroy(new Error(`nothing arrived for ${silenceMs / 1000} s`)),
       );
+      onConnected?.();
       for await (const data of dataOf(response)) yield JSON.parse(data) as AgentEvent;
     } catch (error) {
       if (signal.aborted) return;

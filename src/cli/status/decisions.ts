@@ -9,6 +9,7 @@ import { show } from '../kit/answers.js';
 import {
   type ExitCode,
   exitCodes,
+  output,
   type Paint,
   paintFor,
   print,
@@ -46,7 +47,11 @@ export async function watch({ socket, json }: CommonOptions): Promise<ExitCode> 
   const ending = new AbortController();
   process.once('SIGINT', () => ending.abort()).once('SIGTERM', () => ending.abort());
   const paint = paintFor();
-  for await (const event of new AgentClient(socket).events(ending.signal)) {
+  // A healthy cluster has no events, and an empty screen looks like a command that hangs.
+  const announce = (): void => {
+    if (output.stderr.isTTY) output.stderr.write('waiting for events; press Ctrl-C to end\n');
+  };
+  for await (const event of new AgentClient(socket).events(ending.signal, announce)) {
     if (!(await print(json ? withEscapedControls(JSON.stringify(event)) : renderEvent(event, paint)))) break;
   }
   return exitCodes.done;
