@@ -8,11 +8,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import type { ClientCredentials } from '../../src/api/socket.js';
 import { createStatusServer } from '../../src/api/status-server.js';
+import { output } from '../../src/cli/kit/output.js';
+import { runProgram } from '../../src/cli/program.js';
 import type { Mutation } from '../../src/control/changes/table.js';
 import { HoldfastError } from '../../src/core/errors.js';
 import { FakeAgentControl, fittingTiming, healthyReport, somePreview } from '../fixtures/agent/fake-agent-control.js';
 import { changeLeaderAt } from '../fixtures/agent/leader-change.js';
-import { runHoldfast as run } from '../fixtures/agent/run-holdfast.js';
+import { runHoldfast as run, withOutput } from '../fixtures/agent/run-holdfast.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-cli-'));
 const socketPath = join(directory, 'holdfast.sock');
@@ -908,7 +910,21 @@ t.test('watch exits with an error when the agent stops', async (t) => {
   const watch = run(['watch', '--socket', path]);
   while (going.listeners === 0) await sleep(10);
   await second.close();
-  t.match(await watch, { exitCode: 5, stderr: /closed the event stream/ });
+  t.match(await watch, { exitCode: 5, stderr: /^holdfast: .*closed the event stream/ });
+});
+
+t.test('on a terminal, watch says that it is connected', async (t) => {
+  const path = join(directory, 'connected.sock');
+  const watched = new FakeAgentControl();
+  const second = createStatusServer({ socketPath: path, control: watched, clientCredentials: () => client, log });
+  await second.listen();
+  const watch = withOutput(() => {
+    Object.assign(output.stderr, { isTTY: true });
+    return runProgram('holdfast', ['watch', '--socket', path]);
+  });
+  while (watched.listeners === 0) await sleep(10);
+  await second.close();
+  t.match(await watch, { stdout: /^$/, stderr: /^waiting for events/ });
 });
 
 t.test('watch --json escapes characters that could mislead a reader', async (t) => {
