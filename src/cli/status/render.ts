@@ -71,8 +71,8 @@ function missingLines(report: StatusReport, paint: Paint): readonly string[] {
   return [
     ...(unmonitored > 0 ? [`${paint('notable', 'NOT MONITORED:')} ${left}`] : []),
     ...missing.slice(0, maxMissing).map((service) => {
-      const isPassing = isUnderWay(service, report);
-      const word = isPassing ? paint('notable', 'NOT RUNNING YET:') : paint('bad', 'NOT RUNNING:');
+      const fault = service.activity === 'unknown' ? 'UNKNOWN:' : 'NOT RUNNING:';
+      const word = isUnderWay(service, report) ? paint('notable', 'NOT RUNNING YET:') : paint('bad', fault);
       return `${word} ${printable(service.sid)} (${factsOf(service, report, paint, false)})`;
     }),
     ...(more > 0 ? [`${paint('bad', 'NOT RUNNING:')} ${counted(more, 'more resource')}`] : []),

@@ -21,6 +21,12 @@ t.test('a disarmed cluster does not know whether its resources run', async (t) =
   t.match(textOf({ services, disarm, nodes }), /NOT RUNNING/, 'its node is known to be off');
 });
 
+t.test('a resource on an unreachable node is not said to have stopped', async (t) => {
+  const nodes = healthyReport.nodes.map((node) => ({ ...node, state: 'unknown' as const }));
+  t.match(textOf({ nodes }), /^UNKNOWN: \w+:\w+ \(node\d, started, /m);
+  t.notMatch(textOf({ nodes }), /NOT RUNNING/);
+});
+
 t.test('a reset that has an incident is shown once', async (t) => {
   const reset = {
     code: 'unexpected-reset',
