@@ -37,6 +37,8 @@ export interface Facts extends CorosyncFacts, SetupFacts, HypervisorFacts {
   readonly isWitness: boolean;
   /** Why the agent does not answer, or would not start again. */
   readonly agentProblems: readonly Problem[];
+  /** If not, the facts that depend on holdfast.conf are those for its defaults. */
+  readonly isConfigValid: boolean;
   /** The state of the agent's unit, such as `enabled`; empty if there is none, null if systemd does not run here. */
   readonly unitState: string | null;
   readonly watchdogs: WatchdogList;
@@ -147,7 +149,8 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       needsNoCluster: true,
       isNeeded: runsResources,
       good: ({ watchdogs }) => `${watchdogs.choice?.device} resets the node, and no other program uses it`,
-      find: checkWatchdog,
+      unknown: ({ isConfigValid }) => (isConfigValid ? null : 'holdfast.conf is invalid'),
+      find: (facts) => (facts.isConfigValid ? checkWatchdog(facts) : []),
       remedy: "see 'holdfast watchdog list'",
     },
     {

@@ -92,6 +92,7 @@ async function collect({ socket, config: configFile, isLocal }: DoctorOptions): 
     diskCandidates: disks?.candidates ?? [],
     isWitness: (await findSelf(corosync.corosyncConf?.nodes ?? []).catch(() => undefined))?.isWitness === true,
     agentProblems: [problem, agentProblem].filter((each) => each !== null),
+    isConfigValid: problem === null,
     unitState: await outputOf('systemctl', 'show', '--property=UnitFileState', '--value', 'holdfast.service'),
     watchdogs,
     rivals: await rivalsFor(watchdogs.choice?.device ?? null, corosync.corosyncConf?.watchdogDevice ?? 'off'),

@@ -405,6 +405,14 @@ t.test('a note leaves the check good', async (t) => {
   t.equal(exitCodeFor(findings), 0);
 });
 
+t.test('with an invalid holdfast.conf, the watchdog is not judged by the defaults', async (t) => {
+  const findings = diagnose({ ...healthy, status: null, isConfigValid: false, rivals: ['systemd'] });
+  t.same(
+    findings.flatMap(({ check, level, text }) => (check === 'watchdog' ? [[level, text]] : [])),
+    [['note', 'unknown, because holdfast.conf is invalid']],
+  );
+});
+
 t.test('without the agent, the rest is checked, and the watchdog is assessed as the agent would', async (t) => {
   const off = { status: null, agentProblems: [problem('no agent', 'start it')] };
   const findings = diagnose({ ...healthy, ...off });
