@@ -29,6 +29,18 @@ async function save(page: Page, name: string, done: string): Promise<void> {
   await page.getByRole('button', { name: /^Close .* alert/ }).click();
 }
 
+t.test('the page reads at once what someone else has changed', async (t) => {
+  const { page, run } = await openServedPage(t, []);
+  const options = `fetch('/api/v1/options', { headers: { authorization: 'Bearer ' + sessionStorage['holdfast-key'] } })
+    .then((response) => response.json())`;
+  await visit(page, '/settings');
+  await button(page, 'Edit: Placement').waitFor();
+  for (const maxBooting of [1, 2, 3, 4, 5]) {
+    await run(`options max-booting=${maxBooting}`);
+    t.match(await page.evaluate(options), { maxBooting });
+  }
+});
+
 t.test('a form follows the cluster, and changes only what the user has changed', async (t) => {
   const { page, run, read } = await start(t);
 

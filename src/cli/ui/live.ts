@@ -15,7 +15,7 @@ export interface LiveOptions extends UiOptions {
 const maxChangeBytes = 131_072;
 /** The agent ends every request before this. */
 const answerMs = 130_000;
-/** Browsers that ask at the same time share one answer, to keep the load on the agent low. */
+/** Read-only pages that ask at the same time share one answer, to keep the load on the agent low. */
 const freshMs = 500;
 const mostAnswers = 64;
 
@@ -26,7 +26,7 @@ export async function serveLive({ socket, allowChanges, ...options }: LiveOption
   // The agent shows root the values of parameters, also in its messages, and any of them may be a password.
   if (!allowChanges) await agent.dropPrivileges();
   const known = new Map<string, { readonly atMs: number; readonly answer: Promise<unknown> }>();
-  const read = (path: string): Promise<unknown> => {
+  const readShared = (path: string): Promise<unknown> => {
     const nowMs = performance.now();
     const last = known.get(path);
     if (last !== undefined && nowMs - last.atMs < freshMs) return last.answer;
@@ -40,11 +40,10 @@ export async function serveLive({ socket, allowChanges, ...options }: LiveOption
     const full = query.size === 0 ? path : `${path}?${query}`;
     if (method === 'POST') {
       const isPreview = query.get('dry-run') === '1';
-      return (isPreview ? agent.preview(path, body, answerMs) : agent.change(full, body, answerMs)).finally(() =>
-        known.clear(),
-      );
+      return isPreview ? agent.preview(path, body, answerMs) : agent.change(full, body, answerMs);
     }
-    return read(full);
+    // A form reads again just before it saves. With an older answer, it would overwrite what someone has just changed.
+    return allowChanges ? agent.read(full, answerMs) : readShared(full);
   };
   const intro = `The page shows this cluster${allowChanges ? ', and can change it' : ". To change it too, add '--allow-changes'"}:`;
   return serve(options, intro, {
