@@ -66,16 +66,17 @@ function missingLines(report: StatusReport, paint: Paint): readonly string[] {
     return [`${paint('bad', 'UNKNOWN:')} ${hint}`];
   }
   const { missing, unmonitored } = runningOf(report);
-  const more = missing.length - maxMissing;
+  const more = missing.slice(maxMissing);
+  const faultOf = (services: typeof missing): string =>
+    paint('bad', services.some(({ activity }) => activity === 'unknown') ? 'UNKNOWN:' : 'NOT RUNNING:');
   const left = `${counted(unmonitored, 'resource')}, left as ${unmonitored === 1 ? 'it was' : 'they were'} when the cluster was disarmed`;
   return [
     ...(unmonitored > 0 ? [`${paint('notable', 'NOT MONITORED:')} ${left}`] : []),
     ...missing.slice(0, maxMissing).map((service) => {
-      const fault = service.activity === 'unknown' ? 'UNKNOWN:' : 'NOT RUNNING:';
-      const word = isUnderWay(service, report) ? paint('notable', 'NOT RUNNING YET:') : paint('bad', fault);
+      const word = isUnderWay(service, report) ? paint('notable', 'NOT RUNNING YET:') : faultOf([service]);
       return `${word} ${printable(service.sid)} (${factsOf(service, report, paint, false)})`;
     }),
-    ...(more > 0 ? [`${paint('bad', 'NOT RUNNING:')} ${counted(more, 'more resource')}`] : []),
+    ...(more.length > 0 ? [`${faultOf(more)} ${counted(more.length, 'more resource')}`] : []),
   ];
 }
 

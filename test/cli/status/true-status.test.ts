@@ -25,6 +25,9 @@ t.test('a resource on an unreachable node is not said to have stopped', async (t
   const nodes = healthyReport.nodes.map((node) => ({ ...node, state: 'unknown' as const }));
   t.match(textOf({ nodes }), /^UNKNOWN: \w+:\w+ \(node\d, started, /m);
   t.notMatch(textOf({ nodes }), /NOT RUNNING/);
+  const running = healthyReport.services.filter((service) => service.running);
+  const services = [...'abcdefghijklmno'].flatMap((end) => running.map((each) => ({ ...each, sid: each.sid + end })));
+  t.match(textOf({ nodes, services }), /^UNKNOWN: \d+ more resources$/m);
 });
 
 t.test('a reset that has an incident is shown once', async (t) => {
