@@ -18,11 +18,12 @@ export const releases = {
   ed1af5eb: { commit: 'ed1af5eb9fe4ce3dafe0819febf468ac4b596e62', protocol: 3 },
   '75c6278a': { commit: '75c6278a9ab22bb8110cd3a39815f626e940f994', protocol: 4 },
   '51e8bbae': { commit: '51e8bbae03bb02b2915b27e3bcbe64e672ebbfbd', protocol: 5 },
+  '19e090eb': { commit: '19e090ebb46194b79d8aa147830cdd37363ed675', protocol: 6 },
 } as const satisfies Readonly<Record<string, Release>>;
 
 export type ReleaseName = keyof typeof releases;
 
-export const lastRelease: ReleaseName = '51e8bbae';
+export const lastRelease: ReleaseName = '19e090eb';
 
 /** Returns a directory that `scripts/lab install` accepts. */
 export function buildOf(name: ReleaseName, say: Say): Promise<string> {
