@@ -90,8 +90,6 @@ export class Checks {
   advance(state: ClusterState, selfId: number, nowMs: number): void {
     const { services } = state;
     const site = siteOf(state, selfId);
-    // The record can hold more now.
-    if (this.#site?.isUpgrading && !site.isUpgrading) this.#recheckDisks();
     this.#site = site;
     this.#services = services;
     const sinceMs = nowMs - this.#lastMs;
@@ -147,10 +145,6 @@ export class Checks {
       if (hasStarted || isRedefined || now.diskLocations !== before.diskLocations) return sid;
     }
     return undefined;
-  }
-
-  #recheckDisks(): void {
-    for (const service of this.#checked.values()) this.recheckDisksOf(service);
   }
 
   /** Its next check does not wait for the round, because its last one is known to be outdated. */

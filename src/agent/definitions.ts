@@ -8,7 +8,6 @@ import { hasCaughtUp } from '../core/log/replica.js';
 import { typeOf } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { type Command, isCalledBack, isToBeKilled, limits, type ServiceRecord } from '../core/state/cluster-state.js';
-import { recordsUnstored, runningSizeSince, versionOfState } from '../core/state/needed-version.js';
 import { mayRun } from '../core/state/service-states.js';
 import { hasRoomForTpm, refuseTooLarge, roomForDefinition } from '../core/state/settings-size.js';
 import { type TpmState, tpmClaimUidOf, tpmSourceOf } from '../core/state/tpm.js';
@@ -77,7 +76,6 @@ function custodyOf({ cluster, log }: LocalNode, service: ServiceRecord): Custody
     ranElsewhereIndex: lastRun === undefined || lastRun.nodeId === selfId ? 0 : lastRun.uid,
     definedIndex,
     lateEdit: isHeld ? 'wait' : 'store',
-    ...(versionOfState(log.committed) < runningSizeSince && { isSizeAsDefined: true }),
     isTpmSource: tpmSourceOf(service) === selfId,
     tpmClaimUid: selfId === undefined || isUnsettled ? null : tpmClaimUidOf(service, selfId),
   };
@@ -231,7 +229,7 @@ export class Definitions {
     const recorded = committed.services[sid]?.unstored;
     const own = recorded?.nodeId === nodeId ? recorded : undefined;
     const isKnown = own?.cause === part?.cause && own?.digest === part?.digest;
-    if (isKnown || nodeId === undefined || !recordsUnstored(committed)) return;
+    if (isKnown || nodeId === undefined) return;
     request({ type: 'service-unstored', sid, expectUid: uid, nodeId, part }).catch(() =>
       this.#syncWithin(this.#followed.get(sid), retryMs),
     );

@@ -15,7 +15,6 @@ import { isEnding } from '../core/node/shutdown/shutdown.js';
 import type { Effect } from '../core/protocol/effects.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
 import { volumePolicyOf } from '../core/state/disk-locations.js';
-import { needsDataEvidence } from '../core/state/needed-version.js';
 import { seeksNode } from '../core/state/service-states.js';
 import type { StartGuard, StartRuling } from '../ports/start-guard.js';
 
@@ -108,7 +107,7 @@ export class StartRulings {
     const refusal = refusalOf(service, committed, node.options.bootId);
     const volumes = service.definition !== '' && { volumes: volumePolicyOf(service) };
     // Holdfast's own migration has a fresher answer (data/arrivals.ts).
-    const isAsked = service.targetBootId === node.options.bootId && needsDataEvidence(committed);
+    const isAsked = service.targetBootId === node.options.bootId;
     const cause = service.unsharedDisks === 'refuse' && !isAsked ? this.#dataRefusalOf(sid) : undefined;
     const arrival = cause !== undefined && { arrivalRefusal: `${sid} cannot migrate here, because ${cause}` };
     const { definition, parameters } = service;

@@ -2,8 +2,6 @@
 
 import { HoldfastError } from '../core/errors.js';
 import { typeOf } from '../core/names.js';
-import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
-import { defaultsDuringUpgrade } from '../core/state/defaults.js';
 import { type CommonSettings, settingDefaults } from '../core/state/settings.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
 import type { ChangeContext } from './changes/planned-change.js';
@@ -18,20 +16,9 @@ export function driverOf({ drivers }: Pick<ChangeContext, 'drivers'>, sid: strin
   );
 }
 
-/**
- * Returns what `add`, `--unset` and a file without the key give a resource of this driver.
- * @param known the resource, if it is compared with a file
- */
-export function defaultsFor(
-  driver: (Pick<ResourceDriver, 'defaults'> & { readonly vms?: unknown }) | undefined,
-  state: ClusterState,
-  known?: ServiceRecord,
-): CommonSettings {
-  return defaultsDuringUpgrade(
-    { ...settingDefaults, ...driver?.defaults },
-    state,
-    driver?.vms === undefined ? known : undefined,
-  );
+/** Returns what `add`, `--unset` and a file without the key give a resource of this driver. */
+export function defaultsFor(driver: Pick<ResourceDriver, 'defaults'> | undefined): CommonSettings {
+  return { ...settingDefaults, ...driver?.defaults };
 }
 
 /** Returns the full name of a resource agent, which may be given without its provider. */

@@ -1,6 +1,5 @@
 /** Nodes test their connections for live migration only every few minutes. Before Holdfast vouches for one, they do so again. */
 
-import { migrationLinksSince, versionOfState } from '../core/state/needed-version.js';
 import type { HostAccess } from './changes/planned-change.js';
 import type { InspectedAgent } from './controlled-agent.js';
 
@@ -14,7 +13,6 @@ export async function testMigrationLinks(
   nodeIds: readonly number[],
 ): Promise<string[]> {
   const { committed } = agent.node.log;
-  if (versionOfState(committed) < migrationLinksSince) return [];
   const warnings: string[] = [];
   for (const nodeId of new Set(nodeIds)) {
     const name = committed.nodes[nodeId]?.name ?? '';

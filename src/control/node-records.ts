@@ -3,7 +3,6 @@
 import type { FailedStart } from '../agent/failed-starts.js';
 import { HoldfastError } from '../core/errors.js';
 import type { NodeRecordKind } from '../core/protocol/messages.js';
-import { nodeRecordsSince, versionOfState } from '../core/state/needed-version.js';
 import type { ResetsReport } from '../resets/report.js';
 import type { AgentEvent, Warning } from '../status/report.js';
 import { hostLimits } from '../wire/codec.js';
@@ -59,12 +58,10 @@ export class NodeRecords {
   async of<Kind extends NodeRecordKind>(given: string, record: Kind): Promise<Recorded[Kind]> {
     const { nodeId, name } = knownNode(this.#agent.node.log.committed, given);
     if (nodeId === this.#agent.node.cluster?.selfId) return this.#own[record]();
-    const [{ answer = null } = {}] = this.#mayAsk
-      ? await this.#hosts.forward({ kind: 'record', node: name, record })
-      : [];
+    const [{ answer = null } = {}] = await this.#hosts.forward({ kind: 'record', node: name, record });
     // The other agent has built it with the same code as this one would.
     if (answer !== null && !(answer instanceof HoldfastError)) return answer as Recorded[Kind];
-    throw new HoldfastError('HF_CONFLICT', `${name} cannot be asked, because ${this.#whySilent(answer)}`);
+    throw new HoldfastError('HF_CONFLICT', `${name} cannot be asked, because ${whySilent(answer)}`);
   }
 
   async failedStarts(): Promise<FailedStarts> {
@@ -83,7 +80,7 @@ export class NodeRecords {
 
   async #ofAll<Kind extends 'failed-starts' | 'warnings'>(record: Kind) {
     const { cluster, log } = this.#agent.node;
-    const answers = this.#mayAsk ? await this.#hosts.forward({ kind: 'record', node: null, record }) : [];
+    const answers = await this.#hosts.forward({ kind: 'record', node: null, record });
     const nodes = Object.values(log.committed.nodes).filter(({ state }) => state !== 'gone');
     const all = nodes.map(({ nodeId, name: node }) => {
       const isOwn = nodeId === cluster?.selfId;
@@ -91,9 +88,7 @@ export class NodeRecords {
     });
     return {
       lists: all.flatMap(({ node, answer }) => (Array.isArray(answer) ? { node, list: answer as Recorded[Kind] } : [])),
-      unknown: all.flatMap(({ node, answer }) =>
-        Array.isArray(answer) ? [] : { node, reason: this.#whySilent(answer) },
-      ),
+      unknown: all.flatMap(({ node, answer }) => (Array.isArray(answer) ? [] : { node, reason: whySilent(answer) })),
     };
   }
 
@@ -108,18 +103,10 @@ export class NodeRecords {
     const report = this.#own.resets();
     return { ...report, resets: fitting(report.resets) };
   }
+}
 
-  /** An older agent would drop the heartbeats that carry such a question. */
-  get #mayAsk(): boolean {
-    return versionOfState(this.#agent.node.log.committed) >= nodeRecordsSince;
-  }
-
-  #whySilent(answer: unknown): string {
-    if (answer instanceof HoldfastError) return answer.message;
-    return this.#mayAsk
-      ? 'it is unreachable: bring it back, or ask there'
-      : "the upgrade of the cluster is not finished: ask there, or run 'holdfast upgrade finish'";
-  }
+function whySilent(answer: unknown): string {
+  return answer instanceof HoldfastError ? answer.message : 'it is unreachable: bring it back, or ask there';
 }
 
 /** Returns the first items, as many as leave some room in a forwarded answer. */

@@ -89,8 +89,6 @@ export interface Custody {
    * any node may start the VM without it.
    */
   readonly unstoredEdit?: { readonly digest: string; readonly status: 'here' | 'elsewhere' | 'accepted' };
-  /** Some agents would take the size of a run for the operator's choice, so only that of the definition counts. */
-  readonly isSizeAsDefined?: true;
   /** This node has the newest TPM state, see `tpmSourceOf`. */
   readonly isTpmSource?: boolean;
   /** See `tpmClaimUidOf`. */

@@ -9,22 +9,14 @@ import { list } from '../core/text.js';
 import { problemIn } from './remedies.js';
 import type { Found } from './warnings/found.js';
 
-/**
- * Returns a warning for each such resource, in the words of the first node that has found it.
- * @param scope `warned`: only those that would still start there
- */
-export function dataWarnings(
-  { services }: ClusterState,
-  { peers, electorate }: ClusterPart,
-  scope: 'all' | 'warned' = 'all',
-): Found[] {
+/** Returns a warning for each such resource, in the words of the first node that has found it. */
+export function dataWarnings({ services }: ClusterState, { peers, electorate }: ClusterPart): Found[] {
   const bySid = new Map<string, { readonly obstacle: Obstacle; readonly nodes: readonly string[] }>();
   for (const { nodeId, load } of [...peers.values()].sort((a, b) => a.nodeId - b.nodeId)) {
     for (const obstacle of load?.obstacles ?? []) {
       const service = services[obstacle.sid];
       // A report may be older than the command that has settled it.
       if (!obstacle.isAboutData || service === undefined || service.unsharedDisks === 'replicated') continue;
-      if (scope === 'warned' && obstacle.prevents) continue;
       const key = `${obstacle.sid} ${obstacle.prevents}`;
       const first = bySid.get(key) ?? { obstacle, nodes: [] };
       bySid.set(key, { ...first, nodes: [...first.nodes, nodeName(electorate, nodeId)] });

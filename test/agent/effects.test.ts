@@ -27,7 +27,7 @@ t.test('only the owner according to the log may change the definition of a resou
         new Map([['vm', driver]]),
         effect,
         { ...service, place: isElsewhere ? 'elsewhere' : 'here' },
-        { site: { nodeId: 1, node: 'node1', isUpgrading: false } },
+        { site: { nodeId: 1, node: 'node1' } },
       )
     ).definition;
   t.equal(await definitionIf(false), 'local');

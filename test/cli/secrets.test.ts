@@ -6,17 +6,16 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
 import type { Heartbeat, Message } from '../../src/core/protocol/messages.js';
-import type { Command } from '../../src/core/state/cluster-state.js';
-import { sealedSince } from '../../src/core/state/needed-version.js';
+import { oldestVersion } from '../../src/core/versions.js';
 import { SealedCodec } from '../../src/host/corosync/sealed-codec.js';
 import { joinDefinition, splitDefinition } from '../../src/host/drivers/libvirt/definitions/definition.js';
 import { agentMessage } from '../../src/host/os/program-message.js';
-import { FaultInjection } from '../../src/sim/fault-injection.js';
 import type { World } from '../../src/sim/world/world.js';
 import { exposureOf, needsSealing } from '../../src/status/encryption.js';
 import type { MessageCodec } from '../../src/wire/codec.js';
 import { checkingDrivers, domainXml, everything, planted } from '../fixtures/configuration.js';
 import { add } from '../fixtures/core/add-resource.js';
+import { recordWith } from '../fixtures/core/stored-log.js';
 import { ServedCluster } from '../fixtures/sim/served-cluster.js';
 
 const parameters = {
@@ -30,7 +29,7 @@ const parts = [...['dsn', 'tns', 'bare', 'X9', 'Word'].map((part) => planted + p
 const foundIn = (text: string) => text.match(new RegExp(`.{0,40}(${planted}|swordfish|tiger).{0,20}`, 'g'));
 
 /** Starts agents that use the real codec, and records what they hand to corosync. */
-async function start(t: Test, crypto: 'none' | 'hash' | 'cipher', protocol?: number) {
+async function start(t: Test, crypto: 'none' | 'hash' | 'cipher') {
   const packets: string[] = [];
   const messages: Message[] = [];
   let world: World | undefined;
@@ -49,7 +48,6 @@ async function start(t: Test, crypto: 'none' | 'hash' | 'cipher', protocol?: num
   };
   const cluster = await ServedCluster.start(t, checkingDrivers, 1, {
     options: { portsOf: ({ nodeId }) => ({ codec: codecOf(nodeId) }) },
-    nodeOptions: protocol === undefined ? {} : { protocol },
   });
   world = cluster.world;
   world.configure({ crypto });
@@ -208,27 +206,18 @@ t.test("without corosync's key, secrets are refused until the operator accepts t
   t.match(await cluster.holdfast('set', 'ocf:db', '--max-restart', '2', 'port=80'), { exitCode: 0 }, 'no new secret');
 });
 
-t.test('nothing is sealed while an older agent may take part, so new secrets wait for the upgrade', async (t) => {
-  const { cluster, packets } = await start(t, 'hash', 5);
-  t.match(await cluster.holdfast('add', 'ocf:ip', '--agent', 'Dummy', 'ip=192.0.2.7'), { exitCode: 0 });
-  t.match(packets.join('\n'), '"ip":"192.0.2.7"');
-  const ended = await cluster.holdfast('add', 'ocf:db', '--agent', 'Dummy', `fake=${planted}`);
-  t.match(ended, refused);
-  t.equal(ended.stderr.match(/holdfast upgrade finish/g)?.length, 1);
-
-  // The socket ends with node1's first agent.
+t.test('the log of an old release is sealed from its first view on', async (t) => {
+  const { cluster, packets, messages } = await start(t, 'hash');
   const { world } = cluster;
-  const commit = (command: Command) => cluster.whileTimePasses(world.request('node2', command));
-  const injection = new FaultInjection(world, (node, command) => world.request(node.name, command));
-  for (const node of [1, 2, 3]) {
-    injection.inject({ kind: 'upgrade', node });
-    await world.runFor(15_000);
-    await commit(add(`ocf:step${node}`, { parameters: { port: `8${node}` } }));
-    t.ok(packets.join().includes(`"port":"8${node}"`), 'a downgrade is still possible');
-  }
-  await commit({ type: 'cluster-version', version: sealedSince });
-  await commit(add('ocf:db', { parameters: { fake: planted } }));
-  await world.runFor(5_000);
+  const raise = { type: 'cluster-version', version: oldestVersion - 1 } as const;
+  const old = recordWith(raise, add('ocf:db', { parameters: { fake: planted } }));
+  for (const node of world.nodes) node.powerOff();
+  // The leader has to fetch the secret, and then sends it to the others.
+  for (const node of world.nodes) node.disk.swap(node.nodeId === 3 ? old : recordWith(raise));
+  messages.length = 0;
+  for (const node of world.nodes) node.powerOn();
+  await world.runFor(30_000);
+  t.match(JSON.stringify(messages.find(({ type }) => type === 'start-view')), planted);
   for (const { agent } of world.nodes) {
     t.equal(agent?.node.log.committed.services['ocf:db']?.parameters.fake, planted);
     t.equal(agent && exposureOf(agent.node), null);

@@ -4,13 +4,10 @@ import t, { type Test } from 'tap';
 import { renderResource } from '../../src/cli/resources/config.js';
 import { defaultsOf } from '../../src/core/state/defaults.js';
 import { type CommonSettings, resourceSettings, settingsOf, showValue } from '../../src/core/state/settings.js';
-import { protocolVersion } from '../../src/core/versions.js';
 import { changeFrom, settingRows, shownSetting } from '../../src/page/entered-settings.js';
 import { runHoldfast } from '../fixtures/agent/run-holdfast.js';
 import { checkingDrivers } from '../fixtures/configuration.js';
-import { add } from '../fixtures/core/add-resource.js';
 import { ServedCluster } from '../fixtures/sim/served-cluster.js';
-import { install } from '../fixtures/sim/upgrades.js';
 
 /** A value other than the default for each setting whose row does not list its values. */
 const others: Partial<Record<keyof CommonSettings, string>> = {
@@ -92,33 +89,4 @@ t.test('the help has each default', async (t) => {
     const [, shown = ''] = /default ([^()]*)\)/.exec(item ?? '') ?? [];
     t.equal(shown, usual === onProxmox ? usual : `${usual}, on Proxmox VE ${onProxmox}`, flag);
   }
-});
-
-t.test('the end of the upgrade from 0.4.0 turns warn into refuse, and an export does not bring it back', async (t) => {
-  const nodes = [protocolVersion, 5, 5].map((protocol, i) => ({ nodeId: i + 1, name: `node${i + 1}`, protocol }));
-  const cluster = await ServedCluster.start(t, checkingDrivers, 1, { options: { nodes } });
-  const { world } = cluster;
-  const { run, settings } = commandsOf(t, cluster);
-  const stopped = { agent: 'ocf:test:Dummy', requested: 'stopped' } as const;
-  for (const command of [add('ocf:old', stopped), add('ocf:copied', { ...stopped, unsharedDisks: 'replicated' })])
-    void world.node(1).agent?.request(command);
-  await run('add', 'ocf:new', '--agent', 'Dummy');
-  const values = () => ['ocf:old', 'ocf:copied', 'ocf:new'].map((sid) => settings(sid).unsharedDisks);
-  t.same(values(), ['warn', 'replicated', 'refuse']);
-  const file = cluster.write('cluster.toml', await run('export'));
-  await run('apply', '--yes', file);
-  t.same(values(), ['warn', 'replicated', 'refuse'], 'the export describes the cluster');
-
-  for (const nodeId of [2, 3]) await install(world, nodeId, protocolVersion);
-  t.same(values(), ['warn', 'replicated', 'refuse'], 'nothing changes while a downgrade is possible');
-  await run('upgrade', 'finish');
-  t.same(values(), ['refuse', 'replicated', 'refuse']);
-  await run('apply', '--yes', file);
-  t.same(values(), ['refuse', 'replicated', 'refuse']);
-
-  await run('set', 'ocf:old', '--unshared-disks', 'warn');
-  t.match(await run('export'), 'unshared-disks = "warn"');
-  void world.node(1).agent?.request({ type: 'cluster-version', version: protocolVersion });
-  await world.runFor(2_000);
-  t.equal(settings('ocf:old').unsharedDisks, 'warn', 'a choice after the upgrade stays');
 });

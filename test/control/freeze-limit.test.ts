@@ -57,12 +57,6 @@ t.test('the upgrade keeps the limit in force', async (t) => {
   }
 });
 
-t.test('before that, 600 with the policy freeze is warned of', async (t) => {
-  const cluster = await ServedCluster.start(t, checkingDrivers, 1, { nodeOptions: { protocol: 5 } });
-  const { stderr } = await cluster.holdfast('options', 'shutdown_policy=freeze', 'freeze-limit=600');
-  t.match(stderr, /freeze-limit=600 means no limit .*'holdfast upgrade finish'/);
-});
-
 t.test('a take-over from Proxmox VE keeps a chosen 600, and otherwise turns the limit off for good', async (t) => {
   for (const [changes, limitS] of [
     [{ freezeLimitS: 600 }, 600],

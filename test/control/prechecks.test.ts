@@ -14,8 +14,8 @@ const driver: ResourceDriver = {
 };
 
 /** ocf:ip runs on node2. Node N has the address N, and only the nodes from N on have an interface for `farN`. */
-async function start(t: Test, protocol?: number): Promise<ServedCluster> {
-  const cluster = await ServedCluster.start(t, [driver], 1, { nodeOptions: protocol ? { protocol } : {} });
+async function start(t: Test): Promise<ServedCluster> {
+  const cluster = await ServedCluster.start(t, [driver]);
   for (const { nodeId, drivers } of cluster.world.nodes) {
     const lacks = ({ parameters }: ResourceDefinition) => Number(/^far(\d)/.exec(parameters.ip ?? '')?.[1]) > nodeId;
     const host: Partial<ResourceDriver> = {
@@ -93,11 +93,6 @@ t.test('the effect of a list on other resources is printed, also if its last cha
   await cluster.world.runFor(20_000);
   const ended = await cluster.holdfast('relocate', 'ip', 'there', 'node3', '--yes');
   t.match(ended, { exitCode: 0, stdout: /ocf:there is already on node3/, stderr: /this also restarts ocf:top/ });
-});
-
-t.test('agents of the previous release are not asked', async (t) => {
-  const cluster = await start(t, 5);
-  t.match(await cluster.holdfast('set', 'ocf:ip', 'ip=3'), { exitCode: 0 });
 });
 
 t.test('a monitor that is slow on all nodes is no reason to refuse', async (t) => {

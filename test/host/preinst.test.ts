@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { chmodSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import { oldestVersion } from '../../src/core/versions.js';
+import { oldestVersion, releaseOf } from '../../src/core/versions.js';
 import { packageFile } from '../../src/host/package-files.js';
 import { healthyReport } from '../fixtures/agent/fake-agent-control.js';
 
@@ -17,7 +17,7 @@ function preinst(t: Test, action: string, status: object | null, isActive = stat
   });
   for (const name of ['holdfast', 'systemctl']) chmodSync(join(directory, name), 0o755);
   const env = { PATH: `${directory}:${process.env.PATH}` };
-  return spawnSync('sh', [packageFile('src/package/preinst'), action, '0.4.0', '0.5.0'], { env, encoding: 'utf8' });
+  return spawnSync('sh', [packageFile('src/package/preinst'), action, '0.5.0', '0.6.0'], { env, encoding: 'utf8' });
 }
 
 const withVersion = (cluster: number) => ({ ...healthyReport, versions: { protocol: oldestVersion, cluster } });
@@ -28,7 +28,10 @@ for (const [name, status] of [
   ['an agent of 0.1.0', withoutVersion],
 ] as const) {
   t.test(`it refuses ${name}, and names both ways`, async (t) => {
-    const stderr = /nothing was changed.*holdfast upgrade finish.*holdfast disarm/s;
+    const stderr = new RegExp(
+      `nothing was changed.*${releaseOf(oldestVersion)}.*holdfast upgrade finish.*holdfast disarm`,
+      's',
+    );
     t.match(preinst(t, 'upgrade', status), { status: 1, stderr });
   });
 }

@@ -445,8 +445,8 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
   'unidentified-disk-trusted': {
     flaw: 'Only storage that is known to differ is refused.',
     file: 'src/core/state/data-evidence.ts',
-    code: "(kind === 'different' || !isUpgrading)",
-    replacement: "kind === 'different'",
+    code: 'return [...doubts, ...unbound];',
+    replacement: "return doubts.filter(({ kind }) => kind === 'different');",
   },
   'migration-target-unasked': {
     flaw: 'A live migration relies on the last periodic check of its target.',

@@ -106,9 +106,3 @@ t.test('a cluster without room keeps it too, until there is room', async (t) => 
   await world.runFor(20_000);
   t.match(world.state.services[sid], { unstored: undefined, definition: /edit/ });
 });
-
-t.test('nothing enters a log that the previous release reads', async (t) => {
-  const { world, edit } = await start(t, { nodeOptions: { protocol: 5 } });
-  await edit(true);
-  t.same([world.state.services[sid]?.unstored, world.violations], [undefined, []]);
-});

@@ -80,18 +80,21 @@ t.test('the cluster version is raised only to one that all agents speak', async 
   for (const version of [3, 4, 5]) t.equal(versionNeededBy({ type: 'cluster-version', version }), version);
 });
 
-const commandsOf040 = `resource-add resource-set resource-remove resource-stop resource-move resource-restart group-set
+const commandsOf050 = `resource-add resource-set resource-remove resource-stop resource-move resource-restart group-set
   group-remove rule-set rule-remove options-set channels-set batch disarm disarmed arm electorate cluster-version quorum-forced
   node-maintenance node-up node-state node-fenced node-released node-protected node-unprotected node-forget node-power
   node-stable node-suspended node-reading service-state service-order-dropped service-found service-running service-forget
   service-rescue-expired service-disks-located service-tpm-changed service-drbd-changed service-probe service-change-applied
   fence-device-set fence-device-remove fence-device-judged fence-devices-check cluster-shutdown cluster-stopped cluster-start
-  cluster-started`.split(/\s+/);
+  cluster-started service-unstored resource-accept-older resource-pause-probe rolling-reboot-start rolling-reboot-pause
+  rolling-reboot-resume rolling-reboot-cancel rolling-reboot-step rolling-reboot-halt rolling-reboot-cleaned`.split(
+  /\s+/,
+);
 
-t.test('every command that 0.4.0 lacks needs a later version', async (t) => {
+t.test('every command that 0.5.0 lacks needs a later version', async (t) => {
   const { oneOf = [] } = z.toJSONSchema(commandSchema, { io: 'input', unrepresentable: 'any' });
   const types = oneOf.map(({ properties }) => String(Reflect.get(Object(properties?.type), 'const')));
-  const newer = types.filter((type) => !commandsOf040.includes(type));
-  t.ok(newer.length > 0);
-  for (const type of newer) t.ok(versionNeededBy({ type } as Command) > 5, `${type} is in needed-version.ts`);
+  const isAllowedAt6 = (type: string): boolean =>
+    commandsOf050.includes(type) || versionNeededBy({ type } as Command) <= 6;
+  t.same(types.filter(isAllowedAt6).sort(), [...commandsOf050].sort(), 'a new command is in needed-version.ts');
 });

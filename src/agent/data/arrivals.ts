@@ -8,7 +8,6 @@ import type { LocalNode } from '../../core/node/local-node.js';
 import type { ArrivalAnswer } from '../../core/protocol/messages.js';
 import { limits, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { siteOf } from '../../core/state/data-evidence.js';
-import { needsDataEvidence } from '../../core/state/needed-version.js';
 import type { Clock } from '../../ports/clock.js';
 import type { MoveWatch, OperationResult, ResourceDriver } from '../../ports/resource-driver.js';
 import { needsEvidence, refusalHere } from './starts.js';
@@ -94,10 +93,10 @@ export class Arrivals {
     return attempt();
   }
 
-  /** Returns null if the migration needs no answer. Older agents give none. */
+  /** Returns null if the migration needs no answer. */
   #driverToAsk(service: ServiceRecord): ResourceDriver | null {
     const driver = this.#drivers.get(typeOf(service.sid));
-    return driver && needsDataEvidence(this.#node.log.committed) && needsEvidence(driver, service) ? driver : null;
+    return driver && needsEvidence(driver, service) ? driver : null;
   }
 
   #answerOfTarget({ sid, uid, targetId }: ServiceRecord): ArrivalAnswer | undefined {

@@ -8,7 +8,6 @@ import {
   type DataDoubt,
   type DataSite,
   doubtsAbout,
-  isBarring,
   mayVouch,
   problemOf,
   remedyForUnknown,
@@ -42,7 +41,7 @@ export function sharingFindings(resource: ResourceDefinition, located: LocatedDi
 
 function findingOn(doubt: DataDoubt, resource: ResourceDefinition, site: DataSite): Finding | null {
   const warning = (result: string): Finding => ({ ...problemOf(doubt, resource, site, result), effect: 'unsafe' });
-  const isBarred = isBarring(doubt, resource, site);
+  const isBarred = resource.unsharedDisks === 'refuse';
   // The record is about to follow it here.
   if (resource.place === 'here' && (doubt.recorded?.nodeId !== site.nodeId || doubt.kind === 'unread')) return null;
   if (resource.place === 'here') return isBarred ? warning(', so it would not start here again') : null;
@@ -50,11 +49,7 @@ function findingOn(doubt: DataDoubt, resource: ResourceDefinition, site: DataSit
   if (isBarred) return { ...problemOf(doubt, resource, site), effect: 'cannot-run' };
   // A missing disk is reported by the driver.
   if ((doubt.found === null && doubt.kind === 'different') || doubt.kind === 'unread') return null;
-  return warning(
-    site.isUpgrading
-      ? ', so it will not start here once the upgrade is finished'
-      : ', but it would start here anyway because of --unshared-disks warn',
-  );
+  return warning(', but it would start here anyway because of --unshared-disks warn');
 }
 
 /** True if another resource may activate the right storage before the start, which then compares again. */
@@ -96,16 +91,12 @@ export function bindsToNode(location: DiskLocation, owner: DiskOwner): boolean {
 /** Returns the record for a resource whose data is on this node. */
 export function firstRecord(owner: DiskOwner, located: LocatedDisks, site: DataSite): RecordedLocation[] {
   return dataIn(located, owner)
-    .flatMap((location) => entryOf(location, site) ?? [])
+    .map((location) => entryOf(location, site))
     .slice(0, limits.diskLocations);
 }
 
-/** Returns null if the log cannot hold it yet. */
-function entryOf({ isEmpty: _isEmpty, ...location }: DiskLocation, site: DataSite): RecordedLocation | null {
-  const { nodeId, node, isUpgrading } = site;
-  if (!isUpgrading) return { ...location, nodeId, node };
-  const { backends: _, content, ...rest } = location;
-  return content === undefined ? { ...rest, nodeId, node } : null;
+function entryOf({ isEmpty: _isEmpty, ...location }: DiskLocation, { nodeId, node }: DataSite): RecordedLocation {
+  return { ...location, nodeId, node };
 }
 
 /** True if this node may have something to add to the record. */
@@ -147,7 +138,7 @@ export function nextRecord(
     if (found === null) return recorded === undefined || (runsHere && isPresumed(recorded)) ? [] : recorded;
     if (!runsHere && awaitsMount(found, service)) return recorded ?? [];
     const isOwn = recorded === undefined ? runsHere || mayVouch(service, site) : isTakenOver(recorded, found);
-    return (isOwn ? entryOf(found, site) : null) ?? recorded ?? [];
+    return isOwn ? entryOf(found, site) : (recorded ?? []);
   });
   // The backing files of a missing disk cannot be listed.
   const isComplete = runsHere || (mayVouch(service, site) && present(located).length === located.size);

@@ -11,7 +11,7 @@ import {
 import { withEscapedControls } from '../kit/output.js';
 import { announcement, heading, lastLine } from './truncation.js';
 
-/** @param marksEnd false until the upgrade is finished, so that old and new nodes export the same bytes */
+/** @param marksEnd false for a store from before cluster version 4, which is exported as its release did */
 export function configurationText(document: ConfigurationDocument, marksEnd = true): string {
   const { format, options, notify, ...sections } = document;
   const tables = Object.entries(sections).flatMap(([section, items]) =>

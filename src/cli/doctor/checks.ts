@@ -217,7 +217,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     {
       name: 'encryption',
       good: () => 'corosync accepts only messages that are authenticated with its key, and secrets are encrypted',
-      // Without a cipher, only the agent knows whether it encrypts them itself.
+      // Without a cipher, the agent encrypts them itself.
       unknown: (facts) =>
         withoutConf(facts) ??
         withoutCluster(facts) ??

@@ -3,7 +3,6 @@
 import { unmigratedAfter, unmigratedWarnings } from '../../core/explain/preview.js';
 import { consequenceOf } from '../../core/log/usable-votes.js';
 import { movesLive } from '../../core/manager/input.js';
-import { hasSafeDefaults } from '../../core/state/defaults.js';
 import { allRequirementsOf } from '../../core/state/dependencies.js';
 import { list } from '../../core/text.js';
 import { managerInputOf } from '../controlled-agent.js';
@@ -21,8 +20,7 @@ export async function planMaintenance(context: ChangeContext, node: string, enab
   const vms = Object.values(state.services).filter(
     (each) => (each.targetId ?? each.nodeId) === nodeId && movesLive(each, host),
   );
-  // An older agent would refuse the announcement.
-  if (agent === undefined || vms.length === 0 || !hasSafeDefaults(state)) return planned(name, command, [risk].flat());
+  if (agent === undefined || vms.length === 0) return planned(name, command, [risk].flat());
   const untested = await testMigrationLinks(agent, context.hosts, [nodeId]);
   const candidates = new Set(vms.flatMap(({ sid, onMigrateFailure }) => (onMigrateFailure === 'announced' ? sid : [])));
   // A VM that is to wait would be restarted with what it requires.

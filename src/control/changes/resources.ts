@@ -50,7 +50,7 @@ export async function planAdd(
   const replicaId = context.agent?.drbd?.uses(resource) ? context.selfId : null;
   const nodeId = place ?? replicaId ?? firstOwner(context, { definition, requested });
   const settings = {
-    ...defaultsFor(driver, context.state),
+    ...defaultsFor(driver),
     ...found,
     ...given,
     ...stackedRequires(context.state, sid, given),
@@ -113,7 +113,7 @@ export async function planSet(
   refuseChange(context, known, options.state);
   const agent = options.agent && (await agentNamed(driverOf(context, sid), options.agent));
   const merged = { ...known.parameters, ...options.parameters };
-  const defaults = defaultsFor(context.drivers.get(typeOf(sid)), context.state);
+  const defaults = defaultsFor(context.drivers.get(typeOf(sid)));
   const { parameters: parametersToUnset, settings: reset } = resolveUnset(sid, unset, merged, defaults);
   const kept = Object.entries(merged).filter(([name]) => !parametersToUnset.includes(name));
   if (options.agent !== undefined || options.parameters !== undefined || parametersToUnset.length > 0) {

@@ -57,9 +57,6 @@ export async function planRollingReboot(context: RowContext, body: RebootBody): 
   const commandFor = (nodes: readonly NodeRecord[]) =>
     ({ type: 'rolling-reboot-start', nodeIds: nodes.map(({ nodeId }) => nodeId), ...request }) as const;
   if (isUnderWay(state, commandFor(chosen), body)) return fulfilled('', commandFor(chosen));
-  // Older agents would drop the heartbeat that carries the question.
-  const tooNew = agent.whyTooNew(commandFor(chosen));
-  if (tooNew !== null) throw new HoldfastError('HF_CONFLICT', tooNew);
   refuseMissingNodes({ ...managerInputOf(agent), state: stateAfter(state, commandFor(chosen)) });
   const surveyOf = await surveys(context, chosen);
   const nodes = chosen.filter((each) => !body.ifNeeded || surveyOf(each).need !== null);

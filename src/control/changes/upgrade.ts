@@ -6,7 +6,6 @@ import type { ClusterPart } from '../../core/node/local-node.js';
 import { nodeName } from '../../core/state/electorate.js';
 import { list } from '../../core/text.js';
 import { releaseOf } from '../../core/versions.js';
-import { dataWarnings } from '../../status/data.js';
 import { fulfilled, type PlannedChange, planned } from './planned-change.js';
 
 /**
@@ -19,9 +18,8 @@ export function planFinishUpgrade(cluster: ClusterPart, force: boolean): Planned
   if (replica.log.committed.clusterVersion === replica.protocol) return fulfilled('', command);
   const missing = unheardVoters(cluster).map((nodeId) => nodeName(electorate, nodeId));
   const final = `at cluster version ${replica.protocol}, no node can be downgraded below ${releaseOf(replica.protocol)}`;
-  const warnings = [final, ...dataWarnings(replica.log.committed, cluster, 'warned').map(({ text }) => text)];
-  if (missing.length === 0) return planned('', command, warnings);
+  if (missing.length === 0) return planned('', command, [final]);
   const risk = `${list(missing)} ${missing.length === 1 ? 'is' : 'are'} unreachable, and a node that returns with an older agent is excluded until it is upgraded`;
-  if (force) return planned('', command, [...warnings, risk]);
+  if (force) return planned('', command, [final, risk]);
   throw new HoldfastError('HF_CONFLICT', `${risk}: wait for all nodes, or add --force`);
 }

@@ -17,13 +17,14 @@ import type {
 } from '../../core/state/cluster-state.js';
 import { configuredState } from '../../core/state/cluster-state.js';
 import type { FenceDevice } from '../../core/state/fence-devices.js';
-import { storesRevisions } from '../../core/state/needed-version.js';
+import { hasSafeDefaults, storesRevisions } from '../../core/state/needed-version.js';
 import { asConfigured } from '../../core/state/pending-change.js';
 import {
   type ClusterOption,
   type ClusterOptions,
   type CommonSettings,
   clusterOptions,
+  omittedSettings,
   publicProbe,
   type ResourceSetting,
   resourceSettings,
@@ -42,7 +43,7 @@ type DriverTraits = Pick<ResourceDriver, 'defaults'> & {
 
 export type Drivers = ReadonlyMap<string, DriverTraits>;
 
-/** Released agents export the options up to this version from any cluster. */
+/** The store of an older cluster is exported with the options up to this version, as its last release did. */
 const alwaysExportedVersion = 4;
 
 export interface Exported {
@@ -97,7 +98,7 @@ export function optionsTable(options: ClusterOptions, version = Number.POSITIVE_
     if (typeof value === 'string') return [row.pveName, literal(row.spellings?.[value] ?? value)];
     return [row.pveName, typeof value === 'number' ? value / (row.unit ?? 1) : value];
   });
-  // Otherwise every `apply` of the file would end the mutes since, and an older release would refuse it.
+  // Otherwise every `apply` of the file would end the mutes since.
   return Object.fromEntries(entries.filter(([name, value]) => name !== clusterOptions.mutedWarnings.pveName || value));
 }
 
@@ -160,6 +161,21 @@ export function ruleTable(stored: Rule): Table {
   };
 }
 
+/**
+ * Returns the values that an export leaves out. The store of an old release has that release's defaults, which an export must
+ * not present as the operator's choice. Those releases applied `unshared-disks` only to VMs.
+ */
+function unwrittenSettings(state: ClusterState, service: ServiceRecord, driver?: DriverTraits): CommonSettings {
+  const defaults = defaultsFor(driver);
+  if (hasSafeDefaults(state)) return defaults;
+  const { unsharedDisks, onMigrateFailure } = omittedSettings;
+  return {
+    ...defaults,
+    ...(driver?.vms === undefined && service.unsharedDisks === unsharedDisks && { unsharedDisks }),
+    ...(defaults.onMigrateFailure === 'announced' && { onMigrateFailure }),
+  };
+}
+
 export function resourceTable(state: ClusterState, service: ServiceRecord, drivers: Drivers, hide: Hide): Table {
   const { sid, agent, parameters, definition, revision } = asConfigured(service);
   const marks = secretMarksOf(service);
@@ -177,7 +193,7 @@ export function resourceTable(state: ClusterState, service: ServiceRecord, drive
     ...(agent !== '' && { agent }),
     ...(requested !== 'started' && { state: requested }),
     ...(node !== undefined && { node }),
-    ...settingsTable({ ...service, requires, after }, { ...defaultsFor(driver, state, service), ...size }, hide),
+    ...settingsTable({ ...service, requires, after }, { ...unwrittenSettings(state, service, driver), ...size }, hide),
     ...(Object.keys(parameters).length > 0 && {
       parameters: parametersTable(parameters, (name, value) => isSecret(name, value, marks), hide),
     }),

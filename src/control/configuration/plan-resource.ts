@@ -3,7 +3,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../core/errors.js';
 import { type BatchPart, configuredState, type ServiceRecord } from '../../core/state/cluster-state.js';
-import { runningSizeSince, versionOfState } from '../../core/state/needed-version.js';
 import { asConfigured } from '../../core/state/pending-change.js';
 import { mayRun } from '../../core/state/service-states.js';
 import { type ResourceSettings, settingsOf } from '../../core/state/settings.js';
@@ -50,7 +49,7 @@ export async function planResource(
   const agent = await agents.fullName(driver, wanted.agent);
   const { summary, ...found } = await definitionOf(context, driver, wanted);
   const settings = {
-    ...defaultsFor(driver, context.state, known),
+    ...defaultsFor(driver),
     definition: '',
     ...found,
     ...wanted.settings,
@@ -101,8 +100,7 @@ async function definitionOf(
     if (format === undefined)
       throw new HoldfastError('HF_ARGUMENT', `only libvirt VMs have a definition: remove that of ${sid}`);
     const runs = known !== undefined && mayRun(known.state) && known.state !== 'fence';
-    const keepsSize = runs && versionOfState(state) >= runningSizeSince;
-    const found = format.read({ text: definition, variables: variables ?? null }, known?.definition ?? null, keepsSize);
+    const found = format.read({ text: definition, variables: variables ?? null }, known?.definition ?? null, runs);
     if (markedDefinition !== undefined) refuseShownSecret(format, markedDefinition);
     return found;
   } catch (error) {

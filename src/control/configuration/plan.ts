@@ -93,7 +93,7 @@ export class Plan {
     const { prune } = this.#options;
     const base = prune ? defaultOptions : state.options;
     const unsetLimit = {
-      freezeLimitS: unsetFreezeLimitOf(state, wanted.options.shutdownPolicy ?? base.shutdownPolicy),
+      freezeLimitS: unsetFreezeLimitOf(wanted.options.shutdownPolicy ?? base.shutdownPolicy),
     };
     // A limit that was never set changes with the policy, so the file's is compared with what it would become.
     const options = { ...state.options, ...(!isFreezeLimitChosen(state) && unsetLimit) };

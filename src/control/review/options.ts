@@ -7,10 +7,9 @@ import { isReleasedArmed } from '../../core/node/heartbeat-disk/grants.js';
 import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
 import { isHolder, isInView } from '../../core/node/members.js';
 import { textsOf } from '../../core/problem.js';
-import { type ClusterState, type NodeRecord, provedDead } from '../../core/state/cluster-state.js';
-import { hasSafeDefaults, safeDefaultsSince } from '../../core/state/defaults.js';
+import { type NodeRecord, provedDead } from '../../core/state/cluster-state.js';
 import { nodeName } from '../../core/state/electorate.js';
-import { type ClusterOptions, clusterOptions, defaultOptions } from '../../core/state/settings.js';
+import { type ClusterOptions, clusterOptions } from '../../core/state/settings.js';
 import { list, plural } from '../../core/text.js';
 import { boundRisks } from '../../status/fence-bound.js';
 import type { RowContext } from '../changes/planned-change.js';
@@ -86,21 +85,7 @@ function optionWarnings({ agent: { node }, state }: RowContext, changes: Partial
   const options = { ...state.options, ...changes };
   const affectsBound = (changes.fenceBoundS ?? changes.fenceSilenceS ?? changes.heartbeatDisk) !== undefined;
   const ofBound = affectsBound && node.cluster !== null ? textsOf(boundRisks(node, node.cluster, options)) : [];
-  return [
-    ...ofBound,
-    ...freezeWarnings(state, options, changes),
-    ...balancingWarnings(options, changes),
-    ...proxmoxWarnings(node, changes),
-  ];
-}
-
-/** Until the upgrade is finished, the log cannot tell this value from the default. */
-function freezeWarnings(state: ClusterState, options: ClusterOptions, changes: Partial<ClusterOptions>): string[] {
-  const { freezeLimitS: usualS } = defaultOptions;
-  if (hasSafeDefaults(state) || options.shutdownPolicy !== 'freeze' || changes.freezeLimitS !== usualS) return [];
-  return [
-    `below cluster version ${safeDefaultsSince}, freeze-limit=${usualS} means no limit with shutdown_policy=freeze: choose another value, or set it again after 'holdfast upgrade finish'`,
-  ];
+  return [...ofBound, ...balancingWarnings(options, changes), ...proxmoxWarnings(node, changes)];
 }
 
 /** Proxmox VE carries out the migrations of its guests, with its own settings. */

@@ -5,7 +5,6 @@ import { isInService, shouldRun } from '../../core/explain/outages.js';
 import { typeOf } from '../../core/names.js';
 import type { PrecheckedResource, Sighting } from '../../core/protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../../core/state/cluster-state.js';
-import { prechecksSince } from '../../core/state/needed-version.js';
 import { asConfigured, isSameIdentity } from '../../core/state/pending-change.js';
 import { guestAgentProbe } from '../../core/state/settings.js';
 import { hostLimits } from '../../wire/codec.js';
@@ -94,9 +93,7 @@ async function repliesTo(
   { state, hosts, drivers, selfId, isWitness }: ChangeContext,
   resources: readonly PrecheckedResource[],
 ): Promise<(readonly [nodeId: number, sightings: readonly Sighting[] | null])[]> {
-  // An older agent would drop every heartbeat that carries the question.
-  const mayAsk = (state.clusterVersion ?? 0) >= prechecksSince;
-  const replies = mayAsk ? await hosts.askHosts({ kind: 'precheck', resources }) : [];
+  const replies = await hosts.askHosts({ kind: 'precheck', resources });
   const self = { selfId, isWitness: isWitness(selfId ?? 0) };
   if (replies.length === 0) return [[selfId ?? 0, await precheckHere(drivers, resources, self).catch(() => null)]];
   return replies.flatMap(({ node, sightings }) => {

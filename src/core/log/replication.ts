@@ -302,7 +302,8 @@ export function onCommit(replica: Replica, fromId: number, message: Commit, effe
   replica.view.isEstablished = true;
   advance(replica, message.commitIndex, effects);
   if (!isOutdated(replica.log)) return;
-  // A leader of release 0.4.0 would wait for an hour, and admit an older agent meanwhile, which would drive this one out.
+  // A leader of the previous release has not finished its own upgrade. It would wait for an hour, and admit an older agent
+  // meanwhile, which would drive this one out.
   const command = { type: 'cluster-version', version: oldestVersion } as const;
   effects.push({
     type: 'send',

@@ -19,18 +19,15 @@ import {
   type Sameness,
   volumeIn,
 } from './disk-locations.js';
-import { needsDataEvidence } from './needed-version.js';
 
 /** The node that has looked for the data. */
 export interface DataSite {
   readonly nodeId: number;
   readonly node: string;
-  /** Older agents record too little. Until the upgrade is finished, only storage that is known to differ is refused. */
-  readonly isUpgrading: boolean;
 }
 
 export function siteOf(state: ClusterState, nodeId: number): DataSite {
-  return { nodeId, node: state.nodes[nodeId]?.name ?? `node ${nodeId}`, isUpgrading: !needsDataEvidence(state) };
+  return { nodeId, node: state.nodes[nodeId]?.name ?? `node ${nodeId}` };
 }
 
 /** A path under which a node is not known to have the resource's data. */
@@ -85,7 +82,7 @@ export function mayVouch({ hasRun, lastRun, diskLocations = [] }: DiskOwner, sit
   const isChosen = diskLocations.some((entry) => entry.nodeId === site.nodeId && isPresumed(entry));
   // New parameters clear `hasRun`, but may be only another name for the same data.
   const isLast = lastRun === undefined ? hasRun !== true : lastRun.nodeId === site.nodeId;
-  return isLast || isChosen || site.isUpgrading;
+  return isLast || isChosen;
 }
 
 /** A node may fail right after a snapshot, before it has recorded the new overlay. */
@@ -93,11 +90,6 @@ function isBesideRecorded(found: DiskLocation, owner: DiskOwner, { nodeId }: Dat
   const isSameDirectory = (entry: RecordedLocation): boolean =>
     entry.id === found.id && compareLocations(entry, found, nodeId, owner) === 'same';
   return found.id !== '' && (owner.diskLocations ?? []).some(isSameDirectory);
-}
-
-/** True if the doubt keeps the resource off the node. */
-export function isBarring({ kind }: DataDoubt, { unsharedDisks }: DiskOwner, { isUpgrading }: DataSite): boolean {
-  return unsharedDisks === 'refuse' && (kind === 'different' || !isUpgrading);
 }
 
 export interface DataRefusal extends Problem {
@@ -110,7 +102,7 @@ export const pendingDataMs = 2_000;
 
 /** Returns why the resource must not start on this node or migrate to it; null if it may. */
 export function dataRefusal(owner: DiskOwner, located: LocatedDisks, site: DataSite): DataRefusal | null {
-  const barring = doubtsAbout(owner, located, site).filter((doubt) => isBarring(doubt, owner, site));
+  const barring = owner.unsharedDisks === 'refuse' ? doubtsAbout(owner, located, site) : [];
   const doubt = barring.find(({ kind }) => kind !== 'unread') ?? barring[0];
   return doubt === undefined ? null : { ...problemOf(doubt, owner, site), isPending: doubt.kind === 'unread' };
 }

@@ -5,19 +5,14 @@
  */
 
 import type { ClusterState, Command } from './cluster-state.js';
-import type { DiskLocation } from './disk-locations.js';
-import { clusterOptions, hasQuotedWords, mayBeOmitted, type ResourceSettings, resourceSettings } from './settings.js';
+import { clusterOptions, mayBeOmitted, resourceSettings } from './settings.js';
 
 /** The settings and options that the first version lacks. */
 export const newerSettings = Object.entries(resourceSettings).filter(([, { since }]) => since > 1);
 export const newerOptions = Object.entries(clusterOptions).filter(([, { since }]) => since > 1);
 
-/** The version that introduced each of the newer commands. */
-const commandsSince: Readonly<Partial<Record<Command['type'], number>>> = {
-  'service-unstored': 6,
-  'resource-accept-older': 6,
-  'resource-pause-probe': 6,
-};
+/** The version that introduced each command that `oldestVersion` lacks. */
+const commandsSince: Readonly<Partial<Record<Command['type'], number>>> = {};
 
 /** A log from before version 3 does not record its version. */
 export function versionOfState({ clusterVersion = 1 }: ClusterState): number {
@@ -49,36 +44,12 @@ export const defersChanges = from(5);
 export const carriesVmState = from(5);
 /** A `ServiceRecord` may have `isProbing`. */
 export const repeatsProbes = from(5);
-
-// These are false until an upgrade from `oldestVersion` is finished.
-
-/** A `ServiceRecord` may have `unstored`. */
-export const recordsUnstored = from(6);
-
-const evidenceNeed: Need = { version: 6, feature: 'the evidence for the data of a resource' };
-
-const announcementNeed: Need = { version: 6, feature: '--on-migrate-failure announced' };
-
-/** A start needs evidence for its data. Every resource then has `lastRun`, and its locations may have all fields. */
-export const needsDataEvidence = from(evidenceNeed.version);
-
-/** The version from which agents encrypt secrets if corosync does not (host/corosync/sealed-codec.ts). */
-export const sealedSince = 6;
-
-/** The version from which agents try a change before it is made (agent/prechecks.ts). */
-export const prechecksSince = 6;
-
-/** The version from which agents test their connections for live migration when they are asked to. */
-export const migrationLinksSince = 6;
-
-/** The version from which a running VM counts with the size of its run. */
-export const runningSizeSince = 6;
-
-/** The version from which a host does not inherit the crashes of the one that it replaces. */
-export const crashesPerHostSince = 6;
-
-/** The version from which agents answer for each other's resets, history and failed starts. */
-export const nodeRecordsSince = 6;
+/** Every resource that has run has `lastRun`, which the data rule needs. */
+export const tracksLastRuns = from(6);
+/** A host does not inherit the crashes of the one that it replaces. */
+export const countsCrashesPerHost = from(6);
+/** Only an operator gives a resource `unshared-disks warn` or `on-migrate-failure relocate`, or sets `freeze-limit`. */
+export const hasSafeDefaults = from(6);
 
 /** The newest feature that a command uses. */
 export interface Need {
@@ -87,12 +58,7 @@ export interface Need {
   readonly feature: string;
 }
 
-export const rollingRebootSince = 6;
-
-const rollingRebootNeed: Need = { version: rollingRebootSince, feature: 'a rolling reboot' };
-
 export function needOf(command: Command): Need {
-  if (command.type.startsWith('rolling-reboot-')) return rollingRebootNeed;
   const own = { version: commandsSince[command.type] ?? 1, feature: `the command ${command.type}` };
   return needsOfFields(command).reduce((newest, need) => (need.version >= newest.version ? need : newest), own);
 }
@@ -104,25 +70,15 @@ export function versionNeededBy(command: Command): number {
 function needsOfFields(command: Command): Need[] {
   switch (command.type) {
     case 'resource-add':
-      return [
-        ...needsOfType(command),
-        ...needsOfSettings(command),
-        ...needsOfValues(command),
-        ...needsOfLocations(command.diskLocations ?? []),
-      ];
+      return needsOfSettings(command);
     case 'resource-set':
       return newerSettings
         .filter(([name]) => Object.hasOwn(command.changes, name))
-        .map(([, { since, flag }]): Need => ({ version: since, feature: `--${flag}` }))
-        .concat(needsOfValues(command.changes));
+        .map(([, { since, flag }]): Need => ({ version: since, feature: `--${flag}` }));
     case 'options-set':
       return newerOptions
         .filter(([name]) => Object.hasOwn(command.changes, name))
         .map(([, { since, pveName }]) => ({ version: since, feature: `the option ${pveName}` }));
-    case 'service-disks-located':
-      return needsOfLocations(command.diskLocations);
-    case 'node-maintenance':
-      return command.announcedRestarts === undefined ? [] : [announcementNeed];
     case 'batch':
       return command.parts.map(needOf);
     case 'cluster-version':
@@ -130,21 +86,6 @@ function needsOfFields(command: Command): Need[] {
     default:
       return [];
   }
-}
-
-function needsOfType({ sid }: { readonly sid: string }): Need[] {
-  return sid.startsWith('compose:') ? [{ version: 6, feature: 'a Compose project' }] : [];
-}
-
-function needsOfLocations(locations: readonly DiskLocation[]): Need[] {
-  return locations.some(({ backends, content }) => backends ?? content) ? [evidenceNeed] : [];
-}
-
-function needsOfValues({ probe = '', onMigrateFailure }: Partial<ResourceSettings>): Need[] {
-  return [
-    ...(hasQuotedWords(probe) ? [{ version: 6, feature: 'a probe with quotes' }] : []),
-    ...(onMigrateFailure === 'announced' ? [announcementNeed] : []),
-  ];
 }
 
 function needsOfSettings(command: Command & { type: 'resource-add' }): Need[] {

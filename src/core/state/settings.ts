@@ -767,7 +767,6 @@ export function splitList(text: string): string[] {
   return text.split(/[,;\s]+/).filter((item) => item !== '');
 }
 
-/** An older agent's answer lacks the newer setting. */
 export function secretMarksOf(settings: Partial<CommonSettings>): SecretMarks {
   return { secret: splitList(settings.secretParameters ?? ''), public: splitList(settings.publicParameters ?? '') };
 }
@@ -806,11 +805,6 @@ function wordsOf(command: string): string[] {
     const quoted = single ?? double;
     return quoted === undefined ? whole : name + quoted;
   });
-}
-
-export function hasQuotedWords(probe: string): boolean {
-  const command = /^command:(.*)/s.exec(probe)?.[1] ?? '';
-  return wordsOf(command).join() !== (command.match(/\S+/g) ?? []).join();
 }
 
 /**

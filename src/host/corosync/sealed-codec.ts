@@ -22,7 +22,7 @@ import {
   textOf,
 } from '../../wire/codec.js';
 
-/** Every message begins with this, the sender's public key and a quote. Older agents ignore that field of the JSON. */
+/** Every message begins with this, the sender's public key and a quote. To a reader without keys, it is a field of the JSON. */
 const opening = Buffer.from('{"sealKey":"');
 /** A compressed point of P-256, in base64. */
 const publicKeyCharacters = 44;

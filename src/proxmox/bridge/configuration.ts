@@ -17,7 +17,7 @@ import {
   type ServiceRecord,
   unmanagedIsGone,
 } from '../../core/state/cluster-state.js';
-import { defaultsDuringUpgrade, proxmoxDefaults } from '../../core/state/defaults.js';
+import { proxmoxDefaults } from '../../core/state/defaults.js';
 import { defaultOptions, type RequestedState, resourceSettings, settingDefaults } from '../../core/state/settings.js';
 import { type ClusterView, guestsIn, hostOf, isManaging } from '../cluster-view.js';
 import type { Guest, Snapshot } from '../files/snapshot.js';
@@ -132,8 +132,7 @@ function planGuest(view: ClusterView, files: Snapshot, resource: PveResource): C
   }
   if (service === undefined) {
     const nodeId = hostOf(view, guest.node)?.nodeId ?? null;
-    const defaults = defaultsDuringUpgrade(settingDefaults, view.state);
-    const blank = { ...defaults, ...proxmoxDefaults, agent: '', parameters: {}, definition: '' };
+    const blank = { ...settingDefaults, ...proxmoxDefaults, agent: '', parameters: {}, definition: '' };
     return { type: 'resource-add', sid, nodeId, mayBeRunning: true, ...blank, ...settings };
   }
   const place = service.state === 'ignored' ? followFile(view, service, guest) : null;

@@ -9,7 +9,6 @@ import { blankRecord } from '../../core/log/log.js';
 import type { AsideMemory, NodeOptions } from '../../core/node/local-node.js';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
 import type { HostQuestion } from '../../core/protocol/messages.js';
-import { rollingRebootSince } from '../../core/state/needed-version.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
 import type { NoteContent } from '../../ports/successor-note.js';
 import { agentLog, HostedAgent, ProcessState } from './agent.js';
@@ -303,7 +302,7 @@ export class AgentWiring {
       },
       powerOff: async () =>
         void timeline.after(systemdMs, () => this.#host.boots === boots && this.#host.powerOffForAgent()),
-      ...(this.#host.protocol >= rollingRebootSince && { rebootHost }),
+      rebootHost,
       codec: codec.forVersion(this.#host.protocol),
       ...this.#world.portsOf?.({
         nodeId: this.#host.nodeId,

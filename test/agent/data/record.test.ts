@@ -202,27 +202,28 @@ t.test('only its last node can say where a disk without a record is', async (t) 
   t.match(await cluster.reports(130), [nothing, /^no: .*node1 has it on LUN a, and node2 on LUN b/]);
 });
 
-t.test('a VM of an earlier version is named during the upgrade, and protected after it', async (t) => {
+t.test('a VM of an earlier version is protected as soon as its log is raised', async (t) => {
   const cluster = new Cluster([onRoot, onRoot], 5);
   await cluster.add({ unsharedDisks: 'warn' });
   cluster.runOn(1);
-  t.match(await cluster.reports(70), [nothing, /^warning: .* is not shared .*once the upgrade is finished/]);
+  t.match(await cluster.reports(70), [nothing, /^warning: .* is not shared .*--unshared-disks warn/]);
   cluster.commit({ type: 'cluster-version', version: 6 });
   t.match(await cluster.reports(), [nothing, barred]);
 });
 
-t.test('what older agents cannot read is recorded right after the upgrade', async (t) => {
+t.test('what an earlier version has not recorded is no evidence, and its own node adds it', async (t) => {
   const cloned = (disk: string): DiskLocation => ({ ...onSan('vg'), backends: [disk] });
-  for (const disks of [
-    [cloned('wwid:1'), cloned('wwid:2')],
-    [copy('a'), copy('b')],
-  ]) {
+  for (const [disks, recorded] of [
+    [[cloned('wwid:1'), cloned('wwid:2')], [onSan('vg')]],
+    [[copy('a'), copy('b')], []],
+  ] as const) {
     const cluster = new Cluster(disks, 5);
     await cluster.add();
     cluster.runOn(1);
-    t.same(await cluster.reports(), ['', '']);
+    cluster.change({ diskLocations: recorded.map((each) => ({ ...each, nodeId: 1, node: 'node1' })) });
     cluster.commit({ type: 'cluster-version', version: 6 });
     t.match(await cluster.reports(), [nothing, /^no: /]);
+    t.match(cluster.state.services[sid]?.diskLocations, [disks[0]]);
   }
 });
 
@@ -235,9 +236,6 @@ t.test('a disk without an identity keeps its VM on its node', async (t) => {
     t.match(await cluster.reports(), [nothing, /^no: it is unknown whether .*--unshared-disks replicated/]);
   }
   t.equal(await new Cluster(disks).add({ unsharedDisks: 'replicated' }), '');
-  const upgrading = new Cluster(disks, 5);
-  await upgrading.add();
-  t.match(await upgrading.reports(), [nothing, /^warning: it is unknown whether .*once the upgrade is finished/]);
 });
 
 t.test('the upgrade keeps only that record of a container which its last node has made', async (t) => {

@@ -16,7 +16,7 @@ import type { DurableRecord } from '../../../src/core/protocol/durable-record.js
 import type { Effect } from '../../../src/core/protocol/effects.js';
 import type { DoViewChange, Entry, Heartbeat, Message, StartView } from '../../../src/core/protocol/messages.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
-import { protocolVersion } from '../../../src/core/versions.js';
+import { oldestVersion, protocolVersion } from '../../../src/core/versions.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { heartbeat } from '../../fixtures/core/heartbeat.js';
 import { recordWith } from '../../fixtures/core/stored-log.js';
@@ -521,14 +521,14 @@ t.test('a restarted agent knows the members of its last view', async (t) => {
   t.strictSame(restarted().grantees, members, 'it renews their leases even without a ring');
 });
 
-t.test('a member asks a leader of release 0.4.0 to raise an old log', async (t) => {
-  for (const version of [4, 5]) {
+t.test('a member asks a leader of the previous release to raise an old log', async (t) => {
+  for (const version of [oldestVersion - 1, oldestVersion]) {
     const replica = newReplica(3, 'three', openLog(recordWith({ type: 'cluster-version', version })));
     replica.view = { epoch: 1, leaderId: 1, members: [], baseIndex: 1, isEstablished: false, storedBy: new Map() };
     const effects: Effect[] = [];
     onCommit(replica, 1, { type: 'commit', epoch: 1, commitIndex: 1 }, effects);
     const asked = sent(effects).flatMap((message) => (message.type === 'request' ? [message.command] : []));
-    t.same(asked, version === 4 ? [{ type: 'cluster-version', version: 5 }] : []);
+    t.same(asked, version < oldestVersion ? [{ type: 'cluster-version', version: oldestVersion }] : []);
   }
 });
 

@@ -1,5 +1,4 @@
 import t from 'tap';
-import { versionNeededBy } from '../../../src/core/state/needed-version.js';
 import { type Probe, parseProbe } from '../../../src/core/state/settings.js';
 
 t.test('a probe is an address, a page at an address, or a command', async (t) => {
@@ -33,7 +32,4 @@ t.test('quotes group the words of a command, and are text anywhere else', async 
   };
   for (const [typed, args] of Object.entries(cases))
     t.strictSame(parseProbe(`command:/bin/check ${typed}`), { type: 'command', file: '/bin/check', args }, typed);
-  const need = (probe: string) => versionNeededBy({ type: 'resource-set', sid: 'vm:1', changes: { probe }, unset: [] });
-  t.equal(need("command:/bin/check 'a b'"), 6, 'an older agent would pass the quotes on');
-  t.ok(need('command:/bin/check {"a":1}') < 6);
 });

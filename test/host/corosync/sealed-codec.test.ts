@@ -54,7 +54,7 @@ t.test('an agent that has left gets no more secrets', async (t) => {
   t.strictSame(deliver(a.send(request), 'a', c), { type: 'incomplete' }, 'after a reconnect');
 });
 
-t.test('older agents and newer ones read each other until the sealing begins', async (t) => {
+t.test('a message that is not sealed is plain JSON, which needs no key', async (t) => {
   const old = { decoder: new Decoder() };
   t.strictSame(deliver(newAgent(false).send(request), 'a', old), read(request));
   t.strictSame(deliver(encode(request, 1, 65_536), 'old', newAgent()), read(request));

@@ -6,7 +6,7 @@ import t from 'tap';
 import { blankRecord } from '../../../src/core/log/log.js';
 import type { DurableRecord } from '../../../src/core/protocol/durable-record.js';
 import { type Command, emptyState } from '../../../src/core/state/cluster-state.js';
-import { protocolVersion } from '../../../src/core/versions.js';
+import { oldestVersion, protocolVersion } from '../../../src/core/versions.js';
 import { FileStore } from '../../../src/host/store/file-store.js';
 import { add } from '../../fixtures/core/add-resource.js';
 
@@ -198,11 +198,11 @@ t.test('the store has the oldest format that holds its content, so that a downgr
   const store = await opened(path);
   const all = async () => (await Promise.all((await readdir(path)).map((name) => readFile(join(path, name))))).join();
   await store.save(withEntry(add('vm:1')));
-  t.match(await readFile(join(path, 'log'), 'utf8'), /^holdfast-5 /);
-  t.notMatch(await all(), /publicParameters/, 'version 5 refuses it even at its default');
+  t.match(await readFile(join(path, 'log'), 'utf8'), new RegExp(`^holdfast-${oldestVersion} `));
+  t.notMatch(await all(), /publicParameters/, 'an unused setting is not stored');
   t.strictSame(await new FileStore(path).load(), { outcome: 'loaded', record: withEntry(add('vm:1')) });
-  await store.save(withEntry({ type: 'cluster-version', version: 6 }));
-  t.match(await readFile(join(path, 'log'), 'utf8'), /^holdfast-6 /);
+  await store.save(withEntry({ type: 'cluster-version', version: protocolVersion }));
+  t.match(await readFile(join(path, 'log'), 'utf8'), new RegExp(`^holdfast-${protocolVersion} `));
   t.match(await new FileStore(path).load(), { outcome: 'loaded' });
 });
 

@@ -38,7 +38,11 @@ async function opened(t: Test, release: ReleaseName) {
   const store = new FileStore(directory);
   const first = await store.load();
   if (first.outcome === 'loaded') await store.save(first.record);
-  t.match(await readFile(join(directory, 'log'), 'utf8'), /^holdfast-5 /, 'an older agent refuses it');
+  t.match(
+    await readFile(join(directory, 'log'), 'utf8'),
+    new RegExp(`^holdfast-${oldestVersion} `),
+    'an older agent refuses it',
+  );
   const kept = join(directory, 'before-upgrade');
   if (releases[release].protocol >= oldestVersion) t.notOk(existsSync(kept));
   else t.same(await contentsIn(kept), original);

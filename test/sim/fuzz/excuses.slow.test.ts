@@ -1,6 +1,7 @@
 /** An excuse covers the case that it names, and none of its neighbours. */
 
 import t from 'tap';
+import { oldestVersion } from '../../../src/core/versions.js';
 import { recordWithDevices } from '../../../src/sim/fuzz/fence-device-faults.js';
 import { Settling } from '../../../src/sim/fuzz/liveness.js';
 import { add } from '../../fixtures/core/add-resource.js';
@@ -24,7 +25,7 @@ t.test('a failover is promised although a bystander keeps leaving the ring', asy
 });
 
 t.test('an exception on a node that does not lead excuses nothing, even beside an older agent', async (t) => {
-  const nodes = [1, 2, 3, 4, 5].map((nodeId) => ({ nodeId, name: `node${nodeId}`, protocol: 5 }));
+  const nodes = [1, 2, 3, 4, 5].map((nodeId) => ({ nodeId, name: `node${nodeId}`, protocol: oldestVersion }));
   const { world, inject, run } = await checked(5, { nodes });
   world.setBehaviour('vm:1', { startMs: forEver });
   inject({ kind: 'bug', nodes: [4], bug: { part: 'manager' } });

@@ -8,7 +8,7 @@ import { newReplica } from '../../../src/core/log/replica.js';
 import type { Entry } from '../../../src/core/protocol/messages.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import { digestOf } from '../../../src/core/state/digest.js';
-import { protocolVersion } from '../../../src/core/versions.js';
+import { oldestVersion, protocolVersion } from '../../../src/core/versions.js';
 import { FaultInjection } from '../../../src/sim/fault-injection.js';
 import type { Fault } from '../../../src/sim/faults.js';
 import type { World } from '../../../src/sim/world/world.js';
@@ -73,7 +73,10 @@ for (const [title, nodeIds, archives] of [
   ['every replica', [1, 2, 3], ['', 'diverged', 'diverged']],
 ] as const)
   t.test(`${title} has diverged before a rolling upgrade`, async (t) => {
-    const { world, host } = await clusterWithService({ seed: 1, nodes: 3, nodeOptions: { protocol: 5 } }, 2);
+    const { world, host } = await clusterWithService(
+      { seed: 1, nodes: 3, nodeOptions: { protocol: oldestVersion } },
+      2,
+    );
     for (const node of world.nodes) {
       node.protocol = protocolVersion;
       node.endAgent(500);
@@ -87,7 +90,7 @@ for (const [title, nodeIds, archives] of [
       archivesOf(world).map((each) => each.split(',')[0]),
       archives,
     );
-    t.equal(world.state.clusterVersion, 5, 'a downgrade is still possible');
+    t.equal(world.state.clusterVersion, oldestVersion, 'a downgrade is still possible');
     t.strictSame([host.running.has('vm:1'), world.resets, world.violations], [true, [], []]);
   });
 

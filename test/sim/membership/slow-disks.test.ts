@@ -1,7 +1,7 @@
 /** A disk that takes seconds for each write. */
 
 import t from 'tap';
-import { protocolVersion } from '../../../src/core/versions.js';
+import { oldestVersion, protocolVersion } from '../../../src/core/versions.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { until } from '../../fixtures/corosync/cluster-at-home.js';
 import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
@@ -102,7 +102,7 @@ t.test('a restarted agent gets a lease while its slow disk delays the view that 
 });
 
 t.test('during an upgrade, a restarted agent with a slow disk still grants its partner a lease', async (t) => {
-  const { world } = await clusterWithService({ seed: 1, nodes: 2, nodeOptions: { protocol: 5 } }, 2);
+  const { world } = await clusterWithService({ seed: 1, nodes: 2, nodeOptions: { protocol: oldestVersion } }, 2);
   world.node(1).protocol = protocolVersion;
   world.node(1).disk.delayMs = 6_000;
   world.node(1).endAgent(500);
@@ -111,7 +111,7 @@ t.test('during an upgrade, a restarted agent with a slow disk still grants its p
 });
 
 t.test('during an upgrade, both agents may restart while one disk is slow', async (t) => {
-  const { world } = await clusterWithService({ seed: 1, nodes: 2, nodeOptions: { protocol: 5 } }, 2);
+  const { world } = await clusterWithService({ seed: 1, nodes: 2, nodeOptions: { protocol: oldestVersion } }, 2);
   await Promise.all([world.request(1, add('vm:2')), world.runFor(10_000)]);
   world.node(1).disk.delayMs = 6_000;
   for (const node of world.nodes) {

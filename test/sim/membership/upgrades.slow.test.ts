@@ -3,6 +3,7 @@
 import t from 'tap';
 import { downgradeWindowMs } from '../../../src/core/node/cluster-version.js';
 import type { Message } from '../../../src/core/protocol/messages.js';
+import { resourceSettings } from '../../../src/core/state/settings.js';
 import { oldestVersion, protocolVersion } from '../../../src/core/versions.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
@@ -15,6 +16,8 @@ const latest = protocolVersion;
 const finish = { path: '/v1/upgrade/finish', name: '', body: { force: false } } as const;
 const anyChange = { path: '/v1/options', name: '', body: { maxWorkers: 5 } } as const;
 const old = oldestVersion;
+// The setting stands in for one that the newest version has added.
+Object.assign(resourceSettings.publicParameters, { since: latest });
 const tooNew = { path: '/v1/resources/{sid}', name: 'vm:1', body: { publicParameters: 'port', unset: [] } } as const;
 
 /** An agent that is left out refuses the log of the others, and nothing else may go wrong. */

@@ -17,12 +17,11 @@ import {
 import type { Electorate } from '../electorate.js';
 import { devicesOf } from '../fence-devices.js';
 import {
-  crashesPerHostSince,
+  countsCrashesPerHost,
   hasStartGate,
   managesWorkloads,
   recordsShutdowns,
   renamesNodes,
-  versionOfState,
 } from '../needed-version.js';
 import { mayRun, needsFencing } from '../service-states.js';
 import { noteReturn } from './cluster-shutdown.js';
@@ -47,7 +46,7 @@ export function raiseNode(state: ClusterState, command: Command & { type: 'node-
   if (lost)
     return refuse('HF_CONFLICT', `${name} held resources in an earlier boot, which has to be declared fenced first`);
   const sameBoot = old?.bootId === bootId;
-  const isReplaced = versionOfState(state) >= crashesPerHostSince && !isSameHost(old?.bootId ?? bootId, bootId);
+  const isReplaced = countsCrashesPerHost(state) && !isSameHost(old?.bootId ?? bootId, bootId);
   state.nodes[nodeId] = {
     nodeId,
     name,

@@ -13,13 +13,14 @@ import {
   refuse,
   type ServiceRecord,
 } from '../cluster-state.js';
-import { hasSafeDefaults, withSafeDefaults } from '../defaults.js';
+import { withSafeDefaults } from '../defaults.js';
 import { isFreezeLimitChosen, settleFreezeLimit } from '../freeze-limit.js';
 import {
   carriesVmState,
+  hasSafeDefaults,
   managesWorkloads,
-  needsDataEvidence,
   storesRevisions,
+  tracksLastRuns,
   tracksReplacements,
 } from '../needed-version.js';
 import { asConfigured } from '../pending-change.js';
@@ -146,7 +147,7 @@ export function optionsInEffect(state: ClusterState): ClusterOptions {
 export function raiseVersion(state: ClusterState, version: number, clusterId?: string): ApplyResult {
   state.options = optionsInEffect(state);
   const wasTracked = tracksReplacements(state);
-  const neededEvidence = needsDataEvidence(state);
+  const hadLastRuns = tracksLastRuns(state);
   const [hadSafeDefaults, wasLimitChosen] = [hasSafeDefaults(state), isFreezeLimitChosen(state)];
   const [hadRevisions, hadVmState] = [storesRevisions(state), carriesVmState(state)];
   state.clusterVersion = Math.max(state.clusterVersion ?? 0, version);
@@ -161,7 +162,7 @@ export function raiseVersion(state: ClusterState, version: number, clusterId?: s
   if (!hadSafeDefaults && hasSafeDefaults(state))
     for (const service of Object.values(state.services)) state.services[service.sid] = withSafeDefaults(service);
   settleFreezeLimit(state, wasLimitChosen);
-  if (!neededEvidence && needsDataEvidence(state))
+  if (!hadLastRuns && tracksLastRuns(state))
     for (const service of Object.values(state.services)) state.services[service.sid] = withLastRun(service);
   if (clusterId !== undefined) state.clusterId ??= clusterId;
   return done;

@@ -17,8 +17,8 @@ import {
 import {
   hasStartGate,
   managesWorkloads,
-  needsDataEvidence,
   repeatsProbes,
+  tracksLastRuns,
   tracksOwnership,
   tracksReplacements,
 } from '../needed-version.js';
@@ -226,7 +226,7 @@ export function markRunning(state: ClusterState, sid: string, uid: number): Appl
   if (service.uid !== uid || service.state !== 'started')
     return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
   const { nodeId, definition, tpm } = service;
-  const isTracked = nodeId !== null && (needsDataEvidence(state) || (definition !== '' && tracksOwnership(state)));
+  const isTracked = nodeId !== null && (tracksLastRuns(state) || (definition !== '' && tracksOwnership(state)));
   const kept = without(service, service.pendingChange ? ['isToResume'] : ['isToResume', 'replaces']);
   // A field that is added to a copy gives each record its own hidden class, so this one begins as a literal.
   const marked: ServiceRecord = tracksReplacements(state) && !kept.hasRun ? { hasRun: true, ...kept } : kept;

@@ -2,7 +2,6 @@
 
 import type { Entry } from '../../../core/protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../../../core/state/cluster-state.js';
-import { needsDataEvidence } from '../../../core/state/needed-version.js';
 import type { SimDiskLocations } from '../../world/disk-locations.js';
 import type { TruthChange } from '../../world/options.js';
 import type { World } from '../../world/world.js';
@@ -69,7 +68,7 @@ export class DataChecker {
 
   #isWaived({ unsharedDisks, requested, state }: ServiceRecord): boolean {
     const isUnmanaged = requested === 'ignored' || state === 'ignored';
-    return unsharedDisks !== 'refuse' || isUnmanaged || !needsDataEvidence(this.#world.state);
+    return unsharedDisks !== 'refuse' || isUnmanaged;
   }
 
   #noteAddition({ sid, diskLocations = [] }: ServiceRecord): void {

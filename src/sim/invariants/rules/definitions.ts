@@ -4,7 +4,6 @@
  */
 
 import type { Entry } from '../../../core/protocol/messages.js';
-import { recordsUnstored } from '../../../core/state/needed-version.js';
 import { digestOfEdit, type SimEdit } from '../../world/definitions.js';
 import type { TruthChange } from '../../world/options.js';
 import type { World } from '../../world/world.js';
@@ -44,7 +43,7 @@ export class DefinitionChecker {
         state.services[sid].state === 'started' &&
         this.#world.node(nodeId).agent?.node.cluster?.replica.view != null &&
         this.#canCommit(nodeId);
-      if (!recordsUnstored(state) || ![...edit.nodeIds].some(canTell)) standing.ableSinceMs = nowMs;
+      if (![...edit.nodeIds].some(canTell)) standing.ableSinceMs = nowMs;
       if (nowMs - standing.ableSinceMs >= reportMs) standing.countsUnder = state.forcedIndex ?? 0;
     }
   }

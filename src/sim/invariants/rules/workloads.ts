@@ -36,7 +36,6 @@ interface Removed {
   readonly added: string[];
   /** The running resources that required it. */
   readonly dependants: Set<string>;
-  /** It was removed in a cluster version that records its successors. */
 }
 
 interface LastOperation {

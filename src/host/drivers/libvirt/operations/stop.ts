@@ -35,7 +35,7 @@ export async function stopCleanly(host: VmHost, given: Vm, path: string, killFro
 
 /**
  * Stores the last edit before the VM is stopped for a move. Returns why that has failed; null if the move may go ahead. The
- * log may not know of the edit yet, and below cluster version 6 it cannot.
+ * log may not know of the edit yet.
  */
 async function whyEditStays(host: VmHost, given: Vm): Promise<string | null> {
   const { status, digest } = custodyOf(given.resource).unstoredEdit ?? {};

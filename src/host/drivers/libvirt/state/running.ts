@@ -4,7 +4,7 @@
  */
 
 import { parseXml, type XmlElement } from '../../../os/xml.js';
-import { custodyOf, edited, unindented } from '../definitions/definition.js';
+import { edited, unindented } from '../definitions/definition.js';
 import { labelOf, sourceOf } from '../definitions/differences.js';
 import { childOf, devicesOf, readDomain } from '../domain.js';
 import { attribute, childrenOf } from '../elements.js';
@@ -33,8 +33,7 @@ export const runningConfiguration: Kind = {
     const [cpu, devices] = [await comparableCpuOf(subject, defined, root, live), extraDevices(vm.cluster.xml, live)];
     const flags = cpu + (demandsNoHt(childOf(root, 'cpu')) ? '<no-ht/>' : '');
     const running = `<running>${type}${flags}<devices>${devices}</devices></running>`;
-    const size = custodyOf(vm.resource).isSizeAsDefined ? null : readDomain(live);
-    return stateOf(withRunningSize(running, size, vm.domain));
+    return stateOf(withRunningSize(running, readDomain(live), vm.domain));
   },
   place: async () => null,
 };
