@@ -68,9 +68,7 @@ bool Session::Take(const std::string& line) {
     return true;
   }
   words >> word;
-  if (word == "lanes") return TakeLanes(words);
-  // An agent of release 0.4.0 sends this, and may still be running after its files were replaced.
-  return word == "unsigned";
+  return word == "lanes" && TakeLanes(words);
 }
 
 bool Session::TakeLanes(std::istream& words) {

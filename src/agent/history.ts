@@ -10,7 +10,7 @@ export interface Decision {
   /** The resources that an `apply` has changed, at most 200. Absent for other decisions. */
   readonly sids?: readonly string[];
   readonly node: string | null;
-  /** Who requested it, and on which node; null if Holdfast decided it, or the request went to an old agent. */
+  /** Who requested it, and on which node; null if Holdfast decided it, or the user is unknown. */
   readonly by: { readonly user: string; readonly node: string } | null;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Retries a resource in `error` immediately. The log has no command for that, and older agents would refuse a new one.
- * So the resource is disabled, which clears the error, and then gets its requested state back.
+ * Retries a resource in `error` immediately. The log has no command for that, so the resource is disabled, which clears
+ * the error, and then gets its requested state back.
  */
 
 import { HoldfastError } from '../core/errors.js';

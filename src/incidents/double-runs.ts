@@ -43,7 +43,7 @@ export function doubleRunText(node: string | null, { afterMs, sids }: Omit<Doubl
   return `${fact}, so ${list(sids)} may have run twice: check ${plural(sids.length, 'its', 'their')} data`;
 }
 
-/** Returns the fields of the record that name the resources. Released agents show its text. */
+/** Returns the fields of the record that name the resources. */
 export function withResources(node: string | null, run: DoubleRun, more: readonly string[]) {
   const doubleRun = { proof: run.proof, afterMs: run.afterMs, sids: [...sortedUnique([...run.sids, ...more])] };
   return { doubleRun, text: doubleRunText(node, doubleRun).slice(0, longestText) };

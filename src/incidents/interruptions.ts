@@ -25,7 +25,7 @@ const kinds = {
 export function interruptionRecord(interruption: Interruption, { sid, node, atMs, ...facts }: Facts): IncidentRecord {
   const { verb, ...kind } = kinds[interruption];
   const cause = facts.cause.slice(0, recordLimits.textCharacters);
-  // Released agents show only the text.
+  // An agent that does not know the kind shows only the text.
   const text = `${sid} ${verb} on ${node}: ${cause}`.slice(0, 2 * recordLimits.textCharacters);
   const id = `${node}-${atMs}-${kind.kind === 'restart' ? '' : 'stop-'}${sid}`.slice(-recordLimits.idCharacters);
   const record = { id, ...kind, atMs, endedMs: atMs, events: 1, throughIndex: 0, node, sid, text };

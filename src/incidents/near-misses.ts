@@ -16,7 +16,6 @@ interface Facts {
   readonly isMinor: boolean;
 }
 
-/** Released agents show only the text. */
 export function nearMissRecord(miss: NearMiss, { isMinor, ...facts }: Facts): IncidentRecord {
   const id = `${facts.node}-${facts.atMs}-${miss}`;
   return { id, kind: nearMissKind, miss, events: 1, throughIndex: 0, ...facts, ...(isMinor && { isPlanned: true }) };

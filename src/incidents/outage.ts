@@ -101,7 +101,6 @@ function announced({ entry }: Committed): IncidentRecord {
   };
 }
 
-/** Released agents show the text of a kind that they do not know. */
 function outageRecord(id: string, { index, wallMs }: Committed['entry']): IncidentRecord {
   const text = 'the whole cluster was down';
   return {

@@ -222,7 +222,7 @@ export function merge(a: IncidentRecord, b: IncidentRecord): IncidentRecord {
     ...(acknowledged === undefined ? {} : { acknowledged }),
   };
   const facts = addedFacts(base, other);
-  // Released agents do not merge these fields. They take them over only from a version with more events.
+  // New facts count as an event. Every agent has to count alike, or the versions would not converge.
   return Object.keys(facts).length === 0 ? merged : { ...merged, ...facts, events: base.events + 1 };
 }
 

@@ -3,6 +3,7 @@
 import { protocolOf } from '../core/log/compatibility.js';
 import { slotLifeMs } from '../core/node/heartbeat-disk/exchange.js';
 import { linkReports } from '../core/node/pulses.js';
+import { oldestVersion } from '../core/versions.js';
 import { oneLine } from '../resets/report.js';
 import type { ReportInput } from '../status/input.js';
 import { titleOf } from '../status/problems/title.js';
@@ -213,7 +214,7 @@ function isExplained({ found, notice }: Watch, input: ReportInput): boolean {
 }
 
 /** All nodes see a fault of the cluster, and the one with the lowest id notifies. A change of that node ends no alert. */
-function isNotifier(input: ReportInput, { scope, since = 0 }: Notice): boolean {
+function isNotifier(input: ReportInput, { scope, since = oldestVersion }: Notice): boolean {
   const { cluster } = input.node;
   if (cluster === null || scope === 'node') return true;
   const { selfId, replica, disk, peers } = cluster;
@@ -224,8 +225,5 @@ function isNotifier(input: ReportInput, { scope, since = 0 }: Notice): boolean {
     const heartbeat = peers.get(nodeId)?.heartbeat;
     return heartbeat != null && protocolOf(heartbeat) < since;
   };
-  // The oldest agents send none of these notifications, and do not report on large packets either.
-  return linkReports(cluster, input.nowMs).every(
-    ({ nodeId, large }) => nodeId >= selfId || large === undefined || isTooOld(nodeId),
-  );
+  return linkReports(cluster, input.nowMs).every(({ nodeId }) => nodeId >= selfId || isTooOld(nodeId));
 }

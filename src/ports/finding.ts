@@ -73,7 +73,7 @@ export function isAboutLeaving(finding: Finding): boolean {
   return consequencesOf(finding).isAboutLeaving === true;
 }
 
-/** Translates the effect to the fields of a node's report, which released agents read too. */
+/** Translates the effect to the fields of a node's report. */
 export function obstacleFieldsOf(finding: Finding): Pick<Obstacle, 'prevents' | 'concerns'> {
   const { onArrival } = consequencesOf(finding);
   return { prevents: preventsStart(finding), ...(onArrival && { concerns: onArrival }) };

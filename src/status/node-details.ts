@@ -22,7 +22,6 @@ export function reportedDetails(
 function storagePart({ place: name, silentS, error, isRead, locks }: StorageHealth): MonitoredPart {
   const part = { name, ...(locks && { locks }) };
   if (silentS > 0 || error !== null) return { ...part, state: 'failed', detail: error ?? 'no response' };
-  // Released agents report no fault for storage that refuses them.
   return { ...part, state: isRead ? 'ok' : 'unknown', detail: null };
 }
 

@@ -50,7 +50,7 @@ export interface NodeStatus {
   readonly unprotected: boolean;
   /** Its hypervisor has reported it paused or saved since it was lost, so it cannot be fenced by waiting. Absent if not. */
   readonly isSuspended?: true;
-  /** If it is a VM, its UUID, or empty if its firmware has none. Absent otherwise, and until an upgrade has finished. */
+  /** If it is a VM, its UUID, or empty if its firmware has none. Absent otherwise. */
   readonly vmUuid?: string;
   /** Milliseconds since this agent heard the last heartbeat of the node; null if it has heard none. */
   readonly lastHeardAgoMs: number | null;
@@ -99,7 +99,7 @@ export interface NodeStatus {
   readonly failover?: FailoverTimes;
   /** Why it needs a reboot, as a clause. Absent if nothing calls for one, or if that is unknown. */
   readonly needsReboot?: string;
-  /** Whether its ok-to-stop hooks can spare it. Absent unless it is in maintenance and reachable, and for an older agent. */
+  /** Whether its ok-to-stop hooks can spare it. Absent unless it is in maintenance and reachable. */
   readonly okToStop?: OkToStop;
 }
 
@@ -204,8 +204,7 @@ export interface WatchdogStatus {
   readonly wakeups: number;
   readonly realtime: boolean;
   readonly memoryLocked: boolean;
-  /** Absent in the answer of an older agent. */
-  readonly secondary?: SecondaryWatchdog | null;
+  readonly secondary: SecondaryWatchdog | null;
   /** Why the watchdog was refused or has failed. */
   readonly detail: string | null;
 }
@@ -278,16 +277,16 @@ export interface LossReport {
     /** It gets there only after a delay of its own, such as the wait for a resource that finds no node. Absent if not. */
     readonly isDelayed?: true;
   }[];
-  /** What would happen to the resources of other nodes. Absent in the answers of older agents, as are the next fields. */
-  readonly moves?: readonly PreviewedMove[];
+  /** What would happen to the resources of other nodes. */
+  readonly moves: readonly PreviewedMove[];
   /** Those of them that would be stopped, if only for a while. */
-  readonly interrupted?: readonly string[];
+  readonly interrupted: readonly string[];
   readonly verdict?: FailureVerdict;
 }
 
 /** Something that is wrong, for instance that this node is not protected. */
 export interface Warning extends Problem {
-  /** It is stable, and holdfast-warnings(7) lists it. `unknown` in the answer of an older agent. */
+  /** It is stable, and holdfast-warnings(7) lists it. `unknown` if the command has added it, because the agent is older. */
   readonly code: string;
   /** At most 80 characters. */
   readonly title: string;

@@ -5,15 +5,14 @@ import { liveHistory, type Outage, withOutagesOf } from '../../src/page/live-his
 import { lifeOf } from '../../src/page/text/node-events.js';
 import { withdrawn } from '../../src/page/text/outage.js';
 import { localTimeText } from '../../src/page/text/times.js';
-import type { OlderStatus } from '../../src/status/interpretation.js';
 import type { AgentEvent, IsolationStatus } from '../../src/status/report.js';
-import { healthyReport, summedUp } from '../fixtures/agent/fake-agent-control.js';
+import { healthyReport, type SketchedStatus, summedUp } from '../fixtures/agent/fake-agent-control.js';
 import { someNode as node, someService } from '../fixtures/page/live-page.js';
 
 const web = someService('ocf:web', 'node3');
 
 function view(
-  status: Partial<OlderStatus>,
+  status: Partial<SketchedStatus>,
   events: readonly (readonly [number, AgentEvent['detail']])[] = [],
   outages: readonly Outage[] = [],
 ) {

@@ -16,10 +16,7 @@ const retryMs = 1_000;
 /** A demotion that has failed is repeated after this time. */
 const demotionGapMs = 5_000;
 
-const unrecorded = problem(
-  'the cluster has not seen its DRBD replicas connected yet',
-  'connect them, and finish any upgrade',
-);
+const unrecorded = problem('the cluster has not seen its DRBD replicas connected yet', 'connect them');
 
 export class DrbdPromotion {
   readonly #node: LocalNode;

@@ -68,8 +68,7 @@ function describe(
   const own = devices.find(({ agent, parameters }) => agent === site.agent && parameters.uuid === vmUuid);
   const other = devices.find((device) => device !== own);
   const whyNot = (): string | null => {
-    if (vmUuid === undefined)
-      return 'it has not reported that it is a VM: if it is, start its agent and finish any upgrade';
+    if (vmUuid === undefined) return 'it has not reported that it is a VM: if it is, start its agent';
     if (vmUuid === '') return "its firmware has no UUID: add its device with 'holdfast fence add'";
     if (report.nodes.some((each) => each.name !== name && each.vmUuid === vmUuid))
       return `another node also has the UUID ${vmUuid}: give each VM its own`;

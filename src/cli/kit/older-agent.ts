@@ -8,11 +8,12 @@ import { packageVersion } from '../../api/version.js';
 import { HoldfastError } from '../../core/errors.js';
 import type { Problem } from '../../core/problem.js';
 import { problem } from '../../core/problem.js';
-import { reinterpreted } from '../../status/interpretation.js';
+import { oldestVersion } from '../../core/versions.js';
+import { interpreted } from '../../status/interpretation.js';
 import type { Warning } from '../../status/report.js';
 
 /** The first release of `oldestVersion`. Today's agent cannot take over from an older one while resources are running. */
-const oldestRelease = '0.4.0';
+const oldestRelease = '0.5.0';
 
 /**
  * Returns true if the agent is older than this command.
@@ -66,9 +67,14 @@ type Completions<Answers> = { readonly [Path in keyof Answers]?: (answer: Answer
 /** A field that is added to an answer needs a default here, unless its readers cope with its absence. */
 export const readCompletions: Completions<Reads> = {
   '/v1/status': (report) => {
+    const isSupported = olderAgentContact.isRestartSafe;
+    // An unfinished upgrade may have left agents that today's cannot work with.
+    if (isSupported && report.commitIndex > 0 && report.versions.cluster < oldestVersion)
+      olderAgentContact.isRestartSafe = false;
     const restart = olderAgentProblem('may report less');
     const title = 'The agent has to be restarted';
     const warning: Warning = { code: 'unknown', title, subjects: [], about: 'agent', level: 'warning', ...restart };
-    return reinterpreted({ ...report, warnings: [...report.warnings, warning] });
+    const warned = { ...report, warnings: [...report.warnings, warning] };
+    return isSupported ? interpreted(warned, {}) : warned;
   },
 };

@@ -19,7 +19,6 @@ import { type Goal, goalsOf } from '../../status/verdicts/wait.js';
 import { AgentClient, type Change } from './agent-client.js';
 import { ask } from './answers.js';
 import { asRequested, type ChangeOptions, change, made, madeAll, outcomesOf } from './changes.js';
-import { olderAgentContact } from './older-agent.js';
 import { conclude } from './outcomes.js';
 import {
   type ExitCode,
@@ -163,7 +162,7 @@ async function showPreview(changes: readonly Named[], options: SeveralOptions): 
     output.stderr.write(`${renderListPreview(sids, preview, paintFor(output.stderr), dryRun).join('\n')}\n`);
   else await print(renderListPreview(sids, preview, paintFor(), dryRun).join('\n'));
   const refused = new Map(preview.refusals.map(({ at, code, message }) => [sids[at] ?? '', { code, message }]));
-  return { refused, digest: olderAgentContact.hasAnswered ? undefined : preview.digest };
+  return { refused, digest: preview.digest };
 }
 
 /**
@@ -175,7 +174,7 @@ async function makeAll(
   options: SeveralOptions,
   digest?: string,
 ): Promise<readonly Result[]> {
-  const isListed = !olderAgentContact.hasAnswered && changes.every(({ change }) => !change.make && !change.ifUnknown);
+  const isListed = changes.every(({ change }) => !change.make && !change.ifUnknown);
   // A digest stands for the whole list, so the agent can check it only if one request has all the changes.
   const isOneRequest = isListed && changes.length <= maxListedChanges;
   if (digest !== undefined && !isOneRequest) refuseOutdated(await previewOf(changes, options), digest);

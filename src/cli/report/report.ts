@@ -186,7 +186,7 @@ async function secretsOfResources(client: AgentClient): Promise<string[]> {
   ]);
 }
 
-/** Even the harmless values are left out unless they are asked for. An older agent exports UEFI variables in place. */
+/** Even the harmless values are left out unless they are asked for. So are UEFI variables, whatever the agent has exported. */
 function withoutValues({ configuration }: Exported, keepsParameters: boolean): Exported['configuration'] {
   const resources = JSON.stringify(configuration.resources, (key, value) => {
     if (key !== 'parameters' || keepsParameters) return key === 'uefi-variables' ? redacted : value;

@@ -71,7 +71,7 @@ export function renderExplanation(
 }
 
 export function renderLoss(report: LossReport, paint: Paint): readonly string[] {
-  const { node, isOutOfReach, endsQuorum, resources, moves = [], interrupted = [], verdict } = report;
+  const { node, isOutOfReach, endsQuorum, resources, moves, interrupted, verdict } = report;
   if (isOutOfReach && resources.length === 0)
     return [`${printable(node)} is already unreachable, and has nothing left to fail over`];
   const ifItFailed = `if ${printable(node)} failed now`;

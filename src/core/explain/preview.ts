@@ -43,7 +43,7 @@ export interface Preview {
   readonly warnings: readonly string[];
   /** Only for the start of a rolling reboot: the same moves, turn by turn. */
   readonly rollingReboot?: RebootPlan;
-  /** A change that is sent with `?preview=DIGEST` is made only if it still has this effect. Older agents give none. */
+  /** A change that is sent with `?preview=DIGEST` is made only if it still has this effect. The agent adds it. */
   readonly digest?: string;
 }
 

@@ -43,7 +43,7 @@ export function probeBytes(pulse: Numbered, largest: number): number | null {
 
 /** The part of a pulse that describes packet sizes. */
 export interface PacketGossip {
-  /** The sending port adds the largest packet size of this link's NIC. Absent from agents that send no probes. */
+  /** The sending port adds the largest packet size of this link's NIC. Absent if it is unknown, and no probes are sent. */
   readonly largest?: number;
   /**
    * The receiving port adds the corosync link on which it arrived, and the sizes of the probes since the last pulse.
@@ -77,7 +77,7 @@ export function noteArrival(
   const links = paths.get(fromId) ?? new Map<number, Path>();
   if (links.size === 0) paths.set(fromId, links);
   if (largest === undefined) {
-    // An older agent sends no probes, and may have replaced one that did.
+    // The sender no longer knows the MTU of its NIC.
     links.delete(arrival.link);
     return;
   }

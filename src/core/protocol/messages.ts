@@ -151,8 +151,8 @@ export interface LrmReport {
   /** This node has probed every resource that was added up to this log index. */
   readonly probedThrough: number;
   /**
-   * This node has probed again every resource whose start was requested up to this log index. Agents of protocol 1 do
-   * not probe again, and do not send it.
+   * This node has probed again every resource whose start was requested up to this log index. Every participant sends it.
+   * A heartbeat of protocol 1 does not, and has to be read to show that its sender is too old.
    */
   readonly lookedThrough?: number;
   /** The pending probes. Absent if there are none, or too many to list. */
@@ -313,9 +313,9 @@ export interface NodeReport {
   readonly conf?: ConfSummary;
   /** Absent unless the option `migration-network` is set, and on Proxmox VE hosts. */
   readonly migration?: MigrationAddress;
-  /** Absent on a node without libvirt, and before version 6. */
+  /** Absent on a node without libvirt. */
   readonly migrationLinks?: MigrationLinks;
-  /** Absent if there is nothing to say, and before version 6. */
+  /** Absent if there is nothing to say. */
   readonly reboot?: RebootReport;
 }
 
@@ -345,7 +345,7 @@ export type Inquiry = Exchange<HostQuestion, InquiryReply>;
 
 export type ForwardedRequest =
   | { readonly kind: 'guests' }
-  /** From version 6. `node` is null for all nodes. */
+  /** `node` is null for all nodes. */
   | { readonly kind: 'record'; readonly node: string | null; readonly record: NodeRecordKind }
   /** `body` is that of `POST /v1/resources`, as JSON. */
   | {
@@ -354,7 +354,7 @@ export type ForwardedRequest =
       readonly body: string;
       readonly user: string | null;
       readonly isDryRun: boolean;
-      /** From version 6: that of the preview which the user has confirmed. */
+      /** That of the preview which the user has confirmed. */
       readonly digest?: string;
     };
 
@@ -452,7 +452,7 @@ export interface HostFinding {
   readonly remedy: string | null;
   /** What was never set up, such as `heartbeat disk`. Absent from other findings. */
   readonly missing?: string;
-  /** See holdfast-warnings(7). Absent from a note, and in some findings of older nodes. */
+  /** See holdfast-warnings(7). Absent from a note. */
   readonly code?: string;
   /** An operator has muted that warning, so its level is `note`. Absent if not. */
   readonly isMuted?: true;
@@ -501,7 +501,7 @@ export interface StorageHealth {
   readonly isSuspect?: true;
   /** It is lost, but strict rules keep all its users off the node, so that is no cause for alarm. Absent if not. */
   readonly isUnused?: true;
-  /** It can be read. Released agents never say so, and their `silentS` is 0 even for storage that refuses them. */
+  /** It can be read. Absent if it has a fault. */
   readonly isRead?: true;
   /** Absent if it has none. */
   readonly locks?: ServerLocks;
@@ -576,7 +576,7 @@ export interface Obstacle {
   readonly isAboutData?: true;
   /** The cause and the remedy, to follow "because": `its disk /srv/a is missing: mount it`. */
   readonly text: string;
-  /** Where the remedy begins in `text`. Absent if it is not marked, as by released agents. */
+  /** Where the remedy begins in `text`. Absent if it is not marked. */
   readonly remedyAt?: number;
   /** The resource cannot start there. If false, it can, but something is still wrong. */
   readonly prevents: boolean;
@@ -629,7 +629,7 @@ export interface DoViewChange extends Versioned, Lineage {
   readonly unbrokenEpoch: number;
   /** The nodes that were still in the view `viewEpoch` after the sender's last gap (`confirmPeer`). Absent if none. */
   readonly confirmedIds?: readonly number[];
-  /** How long the sender has held quorum in its current ring. Absent if it does not, or is an older agent. */
+  /** How long the sender has held quorum in its current ring. Absent if it does not. */
   readonly heldMs?: number;
 }
 

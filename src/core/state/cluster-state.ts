@@ -479,7 +479,7 @@ export type SingleCommand =
   | { readonly type: 'node-protected'; readonly nodeId: number; readonly bootId: string }
   /**
    * The node has reported that no watchdog will reset it, although something may be running there. `isEnded` is only
-   * used where there are fence devices, because older agents do not know it.
+   * used where there are fence devices.
    */
   | { readonly type: 'node-unprotected'; readonly nodeId: number; readonly bootId: string; readonly isEnded?: true }
   /** Its hypervisor reports the lost node as paused or saved. */
@@ -516,10 +516,7 @@ export type SingleCommand =
   /** No node runs the resource with its old agent and parameters, so its `pendingChange` replaces them. */
   | { readonly type: 'service-change-applied'; readonly sid: string; readonly expectUid: number }
   | { readonly type: 'service-running'; readonly sid: string; readonly uid: number }
-  /**
-   * An hour has passed since the resource was evacuated from a degraded node. Older agents could not read that move
-   * either.
-   */
+  /** An hour has passed since the resource was evacuated from a degraded node. */
   | { readonly type: 'service-rescue-expired'; readonly sid: string; readonly expectUid: number }
   /** The resource's node records where its disks are. Refused if the resource has changed state since `expectUid`. */
   | {

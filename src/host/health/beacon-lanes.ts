@@ -97,7 +97,7 @@ async function readVlans(host: NetworkHost): Promise<VlanTable | null> {
 function lanesOf(bridge: string, vlan: number | null, { ports, filtersVlans }: Bridge, table: VlanTable | null) {
   if (ports === null || (filtersVlans && table === null)) return null;
   const rangesOf = (port: string) => table?.find(({ ifname }) => ifname === port)?.vlans ?? [];
-  // Released agents send through the bridge, which puts their beacons into its own PVID. They must receive these.
+  // The bridge puts its untagged traffic into its own PVID.
   const id = vlan ?? rangesOf(bridge).find(({ flags }) => flags.includes('PVID'))?.vlan ?? 1;
   return ports.flatMap((port): Lane[] => {
     if (!filtersVlans) return [{ bridge, vlan, ...port, sentTag: 0, heardTags: [0, 0] }];

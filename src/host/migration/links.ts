@@ -170,7 +170,7 @@ export class HostMigrationLinks {
     return keys === null || address === undefined ? {} : { login: { ...keys, address } };
   }
 
-  /** A node without libvirt takes no VMs, and one of the previous release does not say whether it has that. */
+  /** A node without libvirt takes no VMs. */
   #whyBroken(node: string, bootId: string, now: Surroundings): Broken | null {
     const links = now.reportOf(node)?.migrationLinks;
     const routes = routesTo(node, now.configured, now);

@@ -1,6 +1,6 @@
 /**
  * The incidents that this node knows, in the file `incidents` of its state directory. Each line is followed by a line
- * with its checksum. Released versions skip those, and write none.
+ * with its checksum. The files of old releases have none.
  */
 
 import { createHash } from 'node:crypto';

@@ -23,7 +23,7 @@ interface Common {
 /** Either the path of a kernel device, such as `/dev/watchdog0`, or the socket of an emulator. */
 export type WatchdogOptions = (Common & { readonly device: string }) | (Common & { readonly emulator: string });
 
-/** Released agents know no other. */
+/** The next agent, which may be of another release, looks for the device under this name. */
 export const defaultStoreName = 'watchdog';
 
 const maxKappa = 16;

@@ -2,7 +2,6 @@
 
 import { useEffect, useMemo, useState } from 'react';
 import type { Reads } from '../../api/answers.js';
-import { reinterpreted } from '../../status/interpretation.js';
 import type { AgentEvent, StatusReport } from '../../status/report.js';
 import { type Outage, withOutagesOf } from '../live-history.js';
 import { type Connection, get } from './host.js';
@@ -93,7 +92,7 @@ class Follower {
   async #read(): Promise<void> {
     const connection = this.#connection;
     const earlier = this.#cluster?.events ?? [];
-    const [answer, { isAdmin }, { rules }, { groups }, { tasks }, news] = await Promise.all([
+    const [status, { isAdmin }, { rules }, { groups }, { tasks }, news] = await Promise.all([
       get(connection, '/v1/status'),
       get(connection, '/v1/access'),
       get(connection, '/v1/rules'),
@@ -104,8 +103,6 @@ class Follower {
     // A new agent process numbers its events from the start.
     const isSame = news.agent === this.#agent || earlier.length === 0;
     const events = isSame ? [...earlier, ...news.events] : (await get(connection, '/v1/history')).events;
-    // The package is upgraded before its agent restarts.
-    const status = Object.hasOwn(answer, 'problems') ? answer : reinterpreted(answer);
     const outages = withOutagesOf(status, this.#cluster?.outages ?? []);
     this.#cluster = { status, isAdmin, rules, groups, tasks, events: events.slice(-mostEvents), outages };
     [this.#agent, this.#heardMs, this.#failure] = [news.agent, Date.now(), null];

@@ -140,10 +140,7 @@ function hasLastingLock({ view, files, guest: { node, lock, modifiedMs }, booted
   return node === view.self.name ? modifiedMs < bootedMs : isGone(view, files, node);
 }
 
-/**
- * A removal from the cluster is planned too. Until an upgrade is finished, the log does not tell a shutdown from the
- * hand-over of an isolated node.
- */
+/** A removal from the cluster is planned too. */
 function hasShutDown(view: ClusterView, node: string): boolean {
   const host = hostOf(view, node);
   const record = view.state.nodes[host?.nodeId ?? 0];

@@ -23,7 +23,7 @@ export const forgottenS = 12 * 3_600;
 /** For a loss of protection that the cluster as a whole has. */
 export function lasting(afterS = lastingS): Notice {
   const isUnknown = ({ node }: ReportInput): boolean => node.cluster?.replica.view == null;
-  return { afterS, scope: 'cluster', since: 5, isUnknown };
+  return { afterS, scope: 'cluster', isUnknown };
 }
 
 /** For a loss of protection that one node has. */
@@ -193,7 +193,6 @@ export const disarmed: Notice = {
 /** Nobody may be watching a run. An operator who has paused it is only reminded. */
 export const rebootPaused: Notice = {
   ...lasting(0),
-  since: 6,
   solved: () => 'The rolling reboot is no longer paused',
   isExpected: ({ node }) => node.log.committed.rollingReboot?.pause?.by === 'operator',
 };

@@ -37,7 +37,7 @@ export interface Notice {
   readonly afterS: number;
   /** Who notifies: the node that has the fault, the leader of each view, or one node for the whole cluster. */
   readonly scope: 'node' | 'view' | 'cluster';
-  /** Agents before this protocol version do not send it, so a newer one has to. */
+  /** Agents before this protocol version do not send it, so a newer one has to. Default: `oldestVersion`. */
   readonly since?: number;
   /** Default: the title of the row. */
   readonly title?: (occasion: Occasion) => string;

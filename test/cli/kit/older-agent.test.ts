@@ -10,6 +10,7 @@ import t, { type Test } from 'tap';
 import { createStatusServer } from '../../../src/api/status-server.js';
 import { packageVersion, versionHeader } from '../../../src/api/version.js';
 import { AgentClient } from '../../../src/cli/kit/agent-client.js';
+import { oldestVersion } from '../../../src/core/versions.js';
 import { FakeAgentControl, healthyReport } from '../../fixtures/agent/fake-agent-control.js';
 import { runHoldfast } from '../../fixtures/agent/run-holdfast.js';
 
@@ -41,14 +42,31 @@ async function agentOf(t: Test, version: string | null, bodies: Readonly<Record<
 t.test('the status asks for a restart only if the new agent can take over', async (t) => {
   const adviceOf = async (version: string | null) =>
     (await new AgentClient((await agentOf(t, version)).socket).get('/v1/status')).warnings.at(-1)?.text;
-  for (const version of [null, '0.3.0'])
+  for (const version of [null, '0.4.0'])
     t.match(await adviceOf(version), /do not restart it before you have read holdfast-upgrade/);
-  t.match(await adviceOf('0.4.0'), restart);
+  t.match(await adviceOf('0.5.0'), restart);
   for (const version of [packageVersion, '100.0.0']) t.equal(await adviceOf(version), undefined);
 });
 
+t.test('nor does it ask for one while the upgrade to that agent is unfinished', async (t) => {
+  const unfinished = { ...healthyReport, versions: { ...healthyReport.versions, cluster: oldestVersion - 1 } };
+  const { run } = await agentOf(t, '0.5.0', { 'GET /v1/status': unfinished });
+  t.match((await run('status')).stdout, /not restart it before you have read holdfast-upgrade/);
+});
+
+t.test(
+  'the status of an agent from before that has the same advice, although its warnings have no titles',
+  async (t) => {
+    const warnings = [{ code: 'store-failed', text: 'it fails', subjects: [], about: 'store', level: 'problem' }];
+    const { run } = await agentOf(t, '0.4.0', {
+      'GET /v1/status': { ...healthyReport, problems: undefined, warnings },
+    });
+    t.match((await run('status')).stdout, /not restart it before you have read holdfast-upgrade/);
+  },
+);
+
 t.test('what an older agent lacks ends in one line that says to restart it', async (t) => {
-  const { run } = await agentOf(t, '0.4.0');
+  const { run } = await agentOf(t, '0.5.0');
   t.match(await run('incidents'), {
     exitCode: 3,
     stderr: new RegExp(`^holdfast: ${restart.source} \\[HF_CONFLICT\\]\n$`),
@@ -59,7 +77,7 @@ t.test('what an older agent lacks ends in one line that says to restart it', asy
 
 t.test('an answer that the command cannot use is a bug only if the agent is not older', async (t) => {
   const bodies = { 'GET /v1/timing': {}, 'POST /v1/resources/vm%3A1 {"comment":"db"}': {} };
-  const older = await agentOf(t, '0.4.0', bodies);
+  const older = await agentOf(t, '0.5.0', bodies);
   t.match(await older.run('set vm:1 --comment db'), { exitCode: 4, stderr: restart });
   t.match(await older.run('timing'), { exitCode: 3, stderr: restart });
   const { run } = await agentOf(t, packageVersion, bodies);

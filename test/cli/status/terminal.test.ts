@@ -3,24 +3,23 @@
 import t from 'tap';
 import { plain } from '../../../src/cli/kit/output.js';
 import { renderOnTerminal, renderPartOnTerminal } from '../../../src/cli/status/terminal.js';
-import type { OlderStatus } from '../../../src/status/interpretation.js';
 import type { ServiceStatus, Warning } from '../../../src/status/report.js';
 import { noCluster } from '../../../src/status/warnings/quorum.js';
-import { summedUp } from '../../fixtures/agent/fake-agent-control.js';
+import { type SketchedStatus, summedUp } from '../../fixtures/agent/fake-agent-control.js';
 import { node, status } from '../../fixtures/doctor-facts.js';
 
 const [web] = status.services;
 if (web === undefined) throw new Error('the report lacks a resource');
 const times = <Each>(length: number, make: (at: number) => Each): Each[] => Array.from({ length }, (_, at) => make(at));
-const cluster = (nodes: number, of: (at: number) => Partial<ServiceStatus> = () => ({})): OlderStatus => ({
+const cluster = (nodes: number, of: (at: number) => Partial<ServiceStatus> = () => ({})): SketchedStatus => ({
   ...status,
   nodes: times(nodes, (at) => node(at + 1)),
   services: times(300, (at) => ({ ...web, sid: `vm:${at}`, node: `node${(at % nodes) + 1}`, ...of(at) })),
 });
-const linesOf = (facts: OlderStatus, listsAll = false): string[] =>
+const linesOf = (facts: SketchedStatus, listsAll = false): string[] =>
   renderOnTerminal(summedUp(facts), plain, { rows: 24, columns: 80 }, listsAll);
 /** The prompt takes the last row. */
-const screenOf = (facts: OlderStatus, listsAll = false): string =>
+const screenOf = (facts: SketchedStatus, listsAll = false): string =>
   linesOf(facts, listsAll)
     .flatMap((line) => `${line}\n`.match(/.{1,80}\n?|\n/g) ?? [])
     .slice(-23)

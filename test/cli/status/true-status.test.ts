@@ -3,10 +3,9 @@
 import t from 'tap';
 import { renderStatus } from '../../../src/cli/status/render.js';
 import { problem } from '../../../src/core/problem.js';
-import type { OlderStatus } from '../../../src/status/interpretation.js';
-import { healthyReport, summedUp } from '../../fixtures/agent/fake-agent-control.js';
+import { healthyReport, type SketchedStatus, summedUp } from '../../fixtures/agent/fake-agent-control.js';
 
-const textOf = (changes: Partial<OlderStatus>): string =>
+const textOf = (changes: Partial<SketchedStatus>): string =>
   renderStatus(summedUp({ ...healthyReport, ...changes }), (_tone, words) => words, false).join('\n');
 
 t.test('a disarmed cluster does not know whether its resources run', async (t) => {

@@ -14,7 +14,14 @@ function answers(of: Partial<NodeStatus>, more: Partial<StatusReport> = {}) {
   const report = { ...status, services, nodes: [1, 2, 3].map((id) => node(id, of)), ...more };
   const verdict = ifNodeFails(report, node(1, of));
   const resources = [{ sid: 'vm:1', node: 'node2', lacksMemory: false, reason: 'it has room' }];
-  const loss = { node: 'node1', resources, verdict, ...(of.quorumLeft === 'none' && { endsQuorum: true as const }) };
+  const loss = {
+    node: 'node1',
+    resources,
+    moves: [],
+    interrupted: [],
+    verdict,
+    ...(of.quorumLeft === 'none' && { endsQuorum: true as const }),
+  };
   const doctor = survival({ ...healthy, status: report }, []).find(({ check }) => check === 'node-failure');
   const page = nodeDetails(node(1, of), report).find(({ title }) => title === 'If it fails now');
   return {

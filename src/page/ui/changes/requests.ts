@@ -12,14 +12,14 @@ export interface Previewed {
   readonly preview: ListPreview;
   /** The changes that are not refused. */
   readonly accepted: readonly Mutation[];
-  /** One for each of them, or one for the whole list. An older agent gives none. */
-  readonly digests: readonly (string | undefined)[];
+  /** One for each of them, or one for the whole list. */
+  readonly digests: readonly string[];
 }
 
 /** What has become of one change. */
 export type Result = { readonly warnings: readonly string[]; readonly unchanged?: boolean } | Error;
 
-type Digested<Answer> = Answer & { readonly digest?: string };
+type Digested<Answer> = Answer & { readonly digest: string };
 
 /** An addition is previewed and made by the node that has the guest. */
 function isList(mutations: readonly Mutation[]): boolean {

@@ -76,7 +76,7 @@ export async function tryLoss(stage: Stage, trial: Trial, subject?: SimNode): Pr
   }
   const wrong = differenceOf(stage, report);
   if (wrong !== null) alarm(wrong);
-  const [said, real] = [report.interrupted ?? [], stopped].map((sids) => [...sids].sort().join(' ') || 'nothing');
+  const [said, real] = [report.interrupted, stopped].map((sids) => [...sids].sort().join(' ') || 'nothing');
   if (said !== real) alarm(`${real} was interrupted on the other nodes, and not ${said}`);
   // A log that was lost since may have declared the same boot fenced before.
   const declared = world.declarations.find(({ bootId, atMs }) => bootId === victim.bootId && atMs >= lostMs);
