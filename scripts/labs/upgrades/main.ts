@@ -7,7 +7,7 @@ import { Lab, machines } from '../cluster/lab.js';
 import { chosenNames, columns, readOptions, root, seconds, wholeNumber } from '../command.js';
 import { hasPassed, inParallel, runLab, runScenario, type Verdict, verdictText } from '../runner/runner.js';
 import { addBmc, expectFeaturesKept, hasFeatures } from './features.js';
-import { buildOf, type ReleaseName, releases } from './releases.js';
+import { buildOf, lastRelease, type ReleaseName, releases } from './releases.js';
 import { Rollout } from './rollout.js';
 import { expectOneClusterId, type Scenario, type ScenarioName, scenarios } from './scenarios.js';
 import { type Evidence, faultsIn, longestGapMs, type Side } from './verdict.js';
@@ -49,6 +49,8 @@ interface Job {
   readonly release: ReleaseName;
   readonly name: ScenarioName;
   readonly build: string;
+  /** That of the last release, if the scenario goes through it. */
+  readonly lastBuild: string;
 }
 
 interface Result extends Job, Verdict {
@@ -72,7 +74,7 @@ async function perform(job: Job, nowMs: () => number): Promise<Result> {
   const verdict = await runScenario(lab, async (failures) => {
     await lab.up();
     if (isEquipped) await addBmc(lab, subject);
-    const rollout = new Rollout(lab, release, { old: job.build, new: root }, nowMs);
+    const rollout = new Rollout(lab, release, { old: job.build, last: job.lastBuild, new: root }, nowMs);
     try {
       await rollout.begin(busy);
       await course(rollout);
@@ -129,12 +131,17 @@ async function main(): Promise<boolean> {
   const all: Job[] = [];
   for (const release of from) {
     const { protocol } = releases[release];
-    const applies = ({ isForOlder, needsNewProtocol }: Scenario): boolean =>
-      protocol < oldestVersion ? isForOlder === true : !isForOlder && (!needsNewProtocol || protocol < protocolVersion);
+    const applies = ({ isForOlder, isViaLast, needsNewProtocol }: Scenario): boolean =>
+      protocol < oldestVersion
+        ? isForOlder === true && (!isViaLast || protocol === oldestVersion - 1)
+        : !isForOlder && (!needsNewProtocol || protocol < protocolVersion);
     const names = only.filter((name) => applies(scenarios[name]));
     if (names.length === 0) continue;
     const build = await buildOf(release, say);
-    all.push(...names.map((name) => ({ release, name, build })));
+    for (const name of names) {
+      const { isViaLast }: Scenario = scenarios[name];
+      all.push({ release, name, build, lastBuild: isViaLast ? await buildOf(lastRelease, say) : build });
+    }
   }
   if (all.length === 0) throw new Error('none of these scenarios applies to these releases: see --help');
   const results = await inParallel(all, jobs, (job) => perform(job, boottimeMs));

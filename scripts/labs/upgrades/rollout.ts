@@ -12,6 +12,9 @@ import { Changes } from './changes.js';
 import type { Release } from './releases.js';
 import type { Evidence, Side } from './verdict.js';
 
+/** `last` is the last release, for a cluster that began with an earlier one. It counts as old. */
+type Build = Side | 'last';
+
 /** Longer than the bound, after which a node without a lease is dead. */
 const patienceMs = 60_000;
 
@@ -43,13 +46,13 @@ export class Rollout {
   #stoppedMs = 0;
 
   /**
-   * @param builds the directories of the two builds; the lab is up with the old one
+   * @param builds the directories of the builds; the lab is up with the old one
    * @param nowMs reads CLOCK_BOOTTIME, the clock of all records
    */
   constructor(
     readonly lab: Lab,
     readonly release: Release,
-    readonly builds: Readonly<Record<Side, string>>,
+    readonly builds: Readonly<Record<Build, string>>,
     readonly nowMs: () => number,
   ) {
     this.#members = new Set(lab.machines);
@@ -95,14 +98,15 @@ export class Rollout {
   }
 
   /** Replaces the files of a node, as dpkg does before it calls postinst. */
-  async install(node: number, side: Side): Promise<void> {
-    this.#node(node).installed = { side, path: await this.lab.run('install', node, this.builds[side]) };
+  async install(node: number, build: Build): Promise<void> {
+    const path = await this.lab.run('install', node, this.builds[build]);
+    this.#node(node).installed = { side: build === 'new' ? 'new' : 'old', path };
   }
 
   /** Upgrades or downgrades nodes one after the other, as postinst does: it checks the configuration, and restarts the agent. */
-  async moveTo(side: Side, ...nodes: readonly number[]): Promise<void> {
+  async moveTo(build: Build, ...nodes: readonly number[]): Promise<void> {
     for (const node of nodes) {
-      await this.install(node, side);
+      await this.install(node, build);
       const agent = `${this.#node(node).installed.path}/dist/bundle/bin/holdfastd.js`;
       await this.lab.run(
         'in',
@@ -272,7 +276,7 @@ export class Rollout {
     await this.untilAllCommit();
   }
 
-  /** Goes by the command line of the process, since both releases have the same version number. */
+  /** Goes by the command line of the process, since two builds may have the same version number. */
   async #untilAgentRuns(node: number): Promise<void> {
     const known = this.#node(node);
     this.#disturbances++;

@@ -10,6 +10,8 @@ export interface Scenario {
   readonly note: string;
   /** It is for the releases that cannot share a cluster with this checkout. All others are for those that can. */
   readonly isForOlder?: true;
+  /** It goes through the last release, so it needs one that can share a cluster with that. */
+  readonly isViaLast?: true;
   /** It needs a release whose agents are excluded once the upgrade is finished. */
   readonly needsNewProtocol?: true;
   /** The node that goes off. Where the release has fence devices, its BMC is validated. */
@@ -108,6 +110,23 @@ export const scenarios = {
       await finish(rollout);
     },
   },
+  'unfinished-upgrade': {
+    note: 'from the release before the last: all nodes get the last one, and a member is upgraded before that is finished',
+    isForOlder: true,
+    isViaLast: true,
+    subject: 1,
+    busy: all,
+    course: async (rollout) => {
+      await rollout.moveTo('last', ...all);
+      const version = async (): Promise<number> => (await rollout.status()).versions.cluster;
+      if ((await version()) >= oldestVersion) throw new Error('the upgrade to the last release is finished already');
+      const [member = 0] = without(await rollout.leader());
+      await rollout.moveTo('new', member);
+      await until('the old leader to finish its upgrade', async () => (await version()) === oldestVersion, patienceMs);
+      await rollout.moveTo('new', ...without(member));
+      await finish(rollout);
+    },
+  },
 } as const satisfies Readonly<Record<string, Scenario>>;
 
 export type ScenarioName = keyof typeof scenarios;
@@ -173,7 +192,7 @@ async function finish(rollout: Rollout, ...options: readonly string[]): Promise<
   await rollout.untilAllCommit();
 }
 
-/** A cluster gets its id when the upgrade is finished. */
+/** A cluster has its id at the latest when the upgrade is finished. */
 export async function expectOneClusterId(rollout: Rollout): Promise<void> {
   if ((await rollout.status()).versions.cluster !== protocolVersion) return;
   const haveOne = async (): Promise<boolean> => {
