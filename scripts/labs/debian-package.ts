@@ -6,11 +6,9 @@ import { root } from './command.js';
 import { alone, run } from './host.js';
 import { cacheDirectory, cached, hashOf, type Say } from './images.js';
 
-const buildMs = 600_000;
-
 /** Returns the path of the package. Its version is that of the checkout unless one is given. */
 export async function buildPackage(version = ''): Promise<string> {
-  const said = await run('env', ['FAST=1', `${root}scripts/package`, version], { limitMs: buildMs });
+  const said = await run('env', ['FAST=1', `${root}scripts/package`, version]);
   return `${root}${/^package: (\S+\.deb)$/m.exec(said)?.[1] ?? 'no package'}`;
 }
 

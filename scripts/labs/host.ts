@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from './command.js';
+import { whenIdle } from './process-tree.js';
 
 /** Returns CLOCK_MONOTONIC in milliseconds. All instants of the lab are in this clock. */
 export function monotonicMs(): number {
@@ -14,10 +15,18 @@ export function monotonicMs(): number {
 
 // --- programs
 
-/** The longest time that a program may take: mmdebstrap on a busy host with a slow mirror. */
-const usualLimitMs = 900_000;
-/** A program that ignores SIGTERM is killed after this time. */
-const endS = 10;
+/** Longer than apt waits for a lock or for its mirror. */
+const usualIdleMs = 900_000;
+/**
+ * Runs its arguments, and ends its process group when descriptor 3 is closed: with SIGTERM, and 5 s later with SIGKILL.
+ * That works from the first instant. timeout(1) forgets its child if a signal comes just after the fork.
+ */
+const guarded = `(trap '' TERM; read -r _ <&3; kill -TERM 0; sleep 5; kill -KILL 0) >/dev/null 2>&1 &
+guard=$!
+"$@" 3<&-
+code=$?
+{ kill -KILL $guard; wait $guard; } 2>/dev/null
+exit $code`;
 const env = { ...process.env, LC_ALL: 'C', DEBIAN_FRONTEND: 'noninteractive' };
 
 /** Thrown where this host cannot run guests, which does not mean that a test has failed. */
@@ -33,7 +42,10 @@ export async function unfitIfFailed<T>(work: Promise<T>): Promise<T> {
 }
 
 interface RunOptions {
+  /** Default: the program may take as long as it keeps working, as a build on a busy host needs to. */
   readonly limitMs?: number;
+  /** How long it may use no CPU time at all, if it has no `limitMs`. */
+  readonly idleMs?: number;
   readonly cwd?: string;
   /** The name of the program in errors. Default: the program with its first argument. */
   readonly name?: string;
@@ -46,26 +58,37 @@ interface RunOptions {
 export function run(
   program: string,
   args: readonly string[] = [],
-  { limitMs = usualLimitMs, cwd, name = [program, ...args].slice(0, 2).join(' ') }: RunOptions = {},
+  { limitMs, idleMs = usualIdleMs, cwd, name = [program, ...args].slice(0, 2).join(' ') }: RunOptions = {},
 ): Promise<string> {
-  const limit = ['--pdeathsig', 'TERM', 'timeout', `--kill-after=${endS}`, String(limitMs / 1_000)];
-  const startedMs = performance.now();
   return new Promise((resolve, reject) => {
-    const child = spawn('setpriv', [...limit, program, ...args], { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
+    const child = spawn('sh', ['-c', guarded, 'sh', program, ...args], {
+      cwd,
+      env,
+      detached: true,
+      stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
+    });
+    let whyEnded: string | null = null;
+    const end = (why: string): void => {
+      whyEnded = why;
+      child.stdio[3]?.destroy();
+    };
+    const timer =
+      limitMs === undefined
+        ? whenIdle(child.pid ?? 0, idleMs, () => end(`has done nothing for ${idleMs / 1_000} s`))
+        : setTimeout(end, limitMs, `took more than ${limitMs / 1_000} s`);
     let out = '';
     let err = '';
-    child.stdout.setEncoding('utf8').on('data', (text: string) => {
+    child.stdout?.setEncoding('utf8').on('data', (text: string) => {
       out += text;
     });
-    child.stderr.setEncoding('utf8').on('data', (text: string) => {
+    child.stderr?.setEncoding('utf8').on('data', (text: string) => {
       err += text;
     });
     child.on('error', ({ message }) => reject(new Error(`${name} cannot be run: ${message}`)));
     child.on('close', (code, signal) => {
+      clearTimeout(timer);
       if (code === 0) return resolve(out);
-      if (performance.now() - startedMs >= limitMs) {
-        return reject(new Error(`${name} took more than ${limitMs / 1_000} s`));
-      }
+      if (whyEnded !== null) return reject(new Error(`${name} ${whyEnded}`));
       const reason = err.trim().split('\n').at(-1) || `it ended with ${signal ?? code}`;
       reject(new Error(`${name} failed: ${reason}`));
     });
@@ -75,8 +98,6 @@ export function run(
 // --- directories that belong to one process at a time
 
 const pollMs = 500;
-/** Another lab that builds everything on a busy host needs a quarter of this time. */
-const waitMs = 3_600_000;
 
 /**
  * Locks a directory and returns a file descriptor that unlocks it when closed. Returns null if it is locked or gone.
@@ -98,11 +119,9 @@ function lockDirectory(path: string): number | null {
 
 /** Does `work` while no other process does such work with this directory. */
 export async function alone<T>(path: string, say: (text: string) => void, work: () => Promise<T>): Promise<T> {
-  const startedMs = performance.now();
   let descriptor = lockDirectory(path);
   if (descriptor === null) say(`another lab builds in ${path}: waiting for it`);
   while (descriptor === null) {
-    if (performance.now() - startedMs > waitMs) throw new Error(`another lab has been building in ${path} for an hour`);
     await sleep(pollMs);
     descriptor = lockDirectory(path);
   }

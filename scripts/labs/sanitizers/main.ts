@@ -55,7 +55,7 @@ async function build(): Promise<void> {
   rmSync(join(copy, 'build', 'Release', 'holdfast.node'), { force: true });
   const linking = [...linkerFlags, ...reportByDefaultTo(defaultReports)];
   const flags = [`CXXFLAGS=${compilerFlags.join(' ')}`, `LDFLAGS=${linking.join(' ')}`];
-  const options = { cwd: copy, limitMs: 1_200_000, name: 'the sanitized build' };
+  const options = { cwd: copy, name: 'the sanitized build' };
   await run('env', [...flags, process.execPath, 'scripts/build-addon.mjs'], options);
 }
 
