@@ -143,10 +143,9 @@ export class GuestLab extends Cluster {
 
   /** Shuts a node down as its user would. Resolves when it is off, or when it has ended and boots again. */
   async shutDown(node: number, how: 'poweroff' | 'reboot'): Promise<void> {
-    const file = this.path(node, 'machine.pid');
-    const pid = String(this.pid(node));
+    const pid = this.pid(node);
     await this.run(node, 'systemctl', how);
-    const hasEnded = () => !existsSync(file) || !readFileSync(file, 'utf8').startsWith(pid);
+    const hasEnded = () => this.#pidOf(node) !== pid;
     await until(`node${node} to shut down`, () => hasEnded() && (how === 'reboot' || !this.#hasPower(node)), bootMs);
   }
 
@@ -184,7 +183,7 @@ export class GuestLab extends Cluster {
   }
 
   /** Runs a command on a node as root and returns what it printed. */
-  run(node: number, ...command: readonly string[]): Promise<string> {
+  async run(node: number, ...command: readonly string[]): Promise<string> {
     const namespaces = ['--mount', '--uts', '--ipc', '--net', '--pid', '--cgroup'];
     const environment = ['env', '-i', searchPath, 'LC_ALL=C'];
     const enter = ['-t', String(this.pid(node)), ...namespaces, ...environment];
@@ -200,10 +199,19 @@ export class GuestLab extends Cluster {
 
   /** The pid of a node's systemd on this host. */
   pid(node: number): number {
-    const file = this.path(node, 'machine.pid');
-    const pid = existsSync(file) ? Number(readFileSync(file, 'utf8')) : 0;
-    if (pid === 0) throw new Error(`node${node} is off`);
+    const pid = this.#pidOf(node);
+    if (pid === null) throw new Error(`node${node} is off`);
     return pid;
+  }
+
+  /** Returns null while the node is off or starting. Its chassis may remove or rewrite the file at any moment. */
+  #pidOf(node: number): number | null {
+    try {
+      return Number(readFileSync(this.path(node, 'machine.pid'), 'utf8')) || null;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+      throw error;
+    }
   }
 
   /** The path of a file on a node, which need not be on its disk. */
@@ -235,7 +243,6 @@ export class GuestLab extends Cluster {
   }
 
   async #isUp(node: number): Promise<boolean> {
-    if (!existsSync(this.path(node, 'machine.pid'))) return false;
     // It exits with 1 unless the answer is `running`.
     const state = await this.run(node, 'sh', '-c', 'systemctl is-system-running || :').catch(() => '');
     return /^(running|degraded)$/m.test(state);
