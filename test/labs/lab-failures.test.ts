@@ -1,18 +1,20 @@
 /** `scripts/lab` leaves nothing behind when it fails, and never removes what is not a lab. */
 
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import type { Lab } from '../../scripts/labs/cluster/lab.js';
 import { root } from '../../scripts/labs/command.js';
 import { answers, labFor } from '../fixtures/labs/lab-cluster.js';
 import { needsRoot } from '../fixtures/needs-root.js';
+import { eventually } from '../fixtures/patience.js';
 
 const script = join(root, 'scripts', 'lab');
 
-function processesOf(lab: Lab): string[] {
+function processesOf(lab: Pick<Lab, 'dir'>): string[] {
   return readdirSync('/proc').filter((pid) => {
     try {
       return readFileSync(`/proc/${pid}/environ`, 'utf8').includes(`HOLDFAST_LAB_OF=${lab.dir}\0`);
@@ -54,6 +56,21 @@ t.test('down finds all processes even if the directory is gone', needsRoot, asyn
   rmSync(lab.dir, { recursive: true });
   await lab.run('down');
   t.strictSame(processesOf(lab), []);
+});
+
+t.test('a lab ends with a process that is killed', needsRoot, async (t) => {
+  const program = `import { Lab } from '${root}dist/scripts/labs/cluster/lab.js';
+    const lab = new Lab('holdfast-test', { NOAGENT: '1' });
+    await lab.run('up', 1);
+    console.log(lab.dir);
+    process.stdin.resume();`;
+  const owner = spawn(process.execPath, ['--input-type=module', '-e', program], { stdio: ['pipe', 'pipe', 'inherit'] });
+  const dir = String(await once(owner.stdout, 'data')).trim();
+  labFor(t, { LAB: dir }); // its teardown cleans up after a failure
+  t.not(processesOf({ dir }).length, 0);
+  owner.kill('SIGKILL');
+  await eventually('its directory to be removed', () => !existsSync(dirname(dir)));
+  t.strictSame(processesOf({ dir }), []);
 });
 
 t.test('a directory that is not a lab is left alone', needsRoot, async (t) => {

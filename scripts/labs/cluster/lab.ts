@@ -26,6 +26,8 @@ export class Lab extends Cluster {
   readonly env: NodeJS.ProcessEnv;
   readonly #name: string;
   readonly #parent: string;
+  /** Removes the lab if this process ends without `down`, as it does when it is killed. */
+  readonly #guard: ChildProcess;
 
   /**
    * @param name the first part of the names of its temporary directories
@@ -43,6 +45,9 @@ export class Lab extends Cluster {
     this.#parent = mkdtempSync(join(place, `${name}-`));
     this.dir = join(this.#parent, 'lab');
     this.env = { PATH: process.env.PATH, HOME: process.env.HOME, LAB: this.dir, ...settings };
+    const guard = ['-c', 'read -r _; "$0" down; rm -rf --one-file-system "$1"', script, this.#parent];
+    this.#guard = spawn('sh', guard, { env: this.env, detached: true, stdio: ['pipe', 'ignore', 'ignore'] });
+    this.#guard.unref();
   }
 
   /** Starts the nodes and waits until their agents form a cluster. */
@@ -56,6 +61,7 @@ export class Lab extends Cluster {
     // In its own session, or a second signal to this process group could end it and leave the nodes running.
     spawnSync('setsid', ['--wait', script, 'down'], { env: this.env, stdio: 'ignore', timeout: commandMs });
     rmSync(this.#parent, { recursive: true, force: true });
+    this.#guard.kill();
   }
 
   halt(): Promise<unknown> {
