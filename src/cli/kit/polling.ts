@@ -5,6 +5,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 /** An agent restart takes less than this. */
 const silenceMs = 30_000;
 
+/** The pause between two polls. Against a simulated cluster, tests take it in virtual time. */
+export const polling = {
+  pause: (ms: number, signal: AbortSignal): Promise<void> => sleep(ms, undefined, { signal }).catch(() => undefined),
+};
+
 /** Polls the agent until `isOver` accepts an answer, the timeout expires or the user interrupts. */
 export async function polled<Answer>(
   { waitMs, lookMs = 1_000 }: { readonly waitMs: number; readonly lookMs?: number | undefined },
@@ -31,7 +36,7 @@ export async function polled<Answer>(
         last = answer;
         if (await isOver(answer)) return { last: answer, isInterrupted: false };
       }
-      await sleep(lookMs, undefined, { signal }).catch(() => undefined);
+      await polling.pause(lookMs, signal);
     }
   } finally {
     process.off('SIGINT', interrupt).off('SIGTERM', interrupt);
