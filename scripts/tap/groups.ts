@@ -3,6 +3,8 @@
  * compiling the same code as its neighbours.
  */
 
+import { dirname } from 'node:path';
+
 /**
  * The files and folders below test/ that need a process to themselves. They measure it, change its environment or something
  * that they import, or have hooks or settings for the whole file, such as `t.beforeEach` and `t.jobs`.
@@ -53,11 +55,13 @@ const ownProcess = [
   'host/os/spawn',
   'host/watchdog',
   'labs',
+  'man/samples',
   'page/contrast',
   'page/live',
   'resets',
   'sim/membership/next-version',
   'sim/scenarios/command',
+  'sim/scenarios/files',
   'status/protection',
 ];
 
@@ -65,11 +69,22 @@ export function needsOwnProcess(file: string): boolean {
   return ownProcess.some((name) => file.startsWith(`dist/test/${name}.`) || file.startsWith(`dist/test/${name}/`));
 }
 
+/** The folders whose tests drive real processes. Node runs a file of these directly, unless it shares a process. */
+const realTime = /^dist\/test\/(api|daemon|host|labs|proxmox|resets)\//;
+
+/** Tells the suites that mostly wait from those that compute. The slow tests of the CLI and the page start real programs. */
+export function mostlyWaits(suite: string): boolean {
+  return realTime.test(suite) || /^dist\/test\/(cli|page)\/.*\.slow\./.test(suite);
+}
+
 /** Returns the name of the process in which together.ts loads a compiled file; null if Node runs the file directly. */
 export function groupOf(file: string): string | null {
-  const folder = /^dist\/test\/[^/]+\//.exec(file)?.[0];
-  if (folder === undefined || needsOwnProcess(file)) return null;
-  if (!file.includes('.slow.')) return folder;
-  // Slow files run side by side. Simulations still gain from how together.ts tunes V8.
-  return /^dist\/test\/(core|sim)\//.test(file) ? file : null;
+  // One process would wait too long for all the tests of host/.
+  const folder = /^dist\/test\/(host\/drivers|[^/]+)\//.exec(file)?.[0];
+  if (folder === undefined) return null;
+  const isSlow = file.includes('.slow.');
+  if (needsOwnProcess(file) || (isSlow && mostlyWaits(file))) return realTime.test(file) ? null : file;
+  if (!isSlow) return folder;
+  // The slow simulations are too many for one process.
+  return `${folder === 'dist/test/sim/' ? `${dirname(file)}/` : folder}*.slow.test.js`;
 }
