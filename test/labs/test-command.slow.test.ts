@@ -5,8 +5,9 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, write
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import t from 'tap';
-import { root, until } from '../../scripts/labs/command.js';
+import { root } from '../../scripts/labs/command.js';
 import { isAlive } from '../fixtures/host/live-process.js';
+import { eventually } from '../fixtures/patience.js';
 
 const guests = 'dist/scripts/labs/qemu/main.js';
 const mutants = 'dist/scripts/labs/mutants/main.js';
@@ -24,12 +25,14 @@ function repository(t: { teardown(end: () => void): void }, programs: Readonly<R
   };
   program('dist/test/a.test.js', '');
   program('scripts/setup', '#!/bin/sh\n');
+  program('.ci/stages', '# comment\nlab sanitizers: none: native\nlab qemu --short: none: native watchdog\n');
+  program('native/keeper.cc', '');
+  program('watchdog/set.ts', '');
   program('package.json', JSON.stringify({ scripts: { lint: './lint' } }));
   program('lint', '#!/bin/sh\n');
   program(runner, counted);
   program(sanitizers, '');
   program(mutants, '');
-  program('dist/scripts/labs/debian-node/main.js', '');
   program(guests, `console.log('ok     one');`);
   for (const [path, text] of Object.entries(programs)) program(path, text);
   cpSync(join(root, 'scripts', 'test'), join(dir, 'scripts', 'test'));
@@ -53,7 +56,11 @@ function repository(t: { teardown(end: () => void): void }, programs: Readonly<R
 t.test('it counts what passed and failed, and says what was skipped', async (t) => {
   const outcome = async (programs: Readonly<Record<string, string>>, ...args: readonly string[]) => {
     const { code, said } = await repository(t, programs).run(...args).ended;
-    return [code, said.trim().split('\n').slice(-2)];
+    const lines = said
+      .trim()
+      .split('\n')
+      .filter((line) => !line.includes('commit .ci/stages'));
+    return [code, lines.slice(-2)];
   };
   t.same(await outcome({}, '--all'), [0, ['ok     one', '5 passed, 0 failed']]);
   t.match(await outcome({}), [
@@ -63,7 +70,7 @@ t.test('it counts what passed and failed, and says what was skipped', async (t) 
       '4 passed, 0 failed',
     ],
   ]);
-  t.match(await outcome({}, '--all', 'a'), [2, [/the only option is --all/]]);
+  t.match(await outcome({}, '--all', 'a'), [2, [/give names, or one of --all/]]);
   t.same(await outcome({}, 'a'), [0, [total, '4 passed, 0 failed']]);
   const skip = `console.log('watchdog-lab: no guests here'); process.exit(77);`;
   t.same(await outcome({ [guests]: skip }, '--all'), [
@@ -77,8 +84,61 @@ t.test('it counts what passed and failed, and says what was skipped', async (t) 
   t.same(await outcome({ [sanitizers]: 'process.exit(1);' }, '--all'), [1, ['ok     one', '5 passed, 1 failed']]);
   const tap = { [runner]: `${counted} process.exitCode = 1;` };
   t.same(await outcome(tap, 'a'), [1, [total, '4 passed, 1 failed']]);
+  t.match(await outcome({ [runner]: '' }, 'a'), [1, { length: 1, 0: '1 passed, 1 failed' }], 'no test has run');
   const skipping = { [runner]: `console.log('# { total: 5, pass: 3, fail: 0, skip: 2 }');` };
   t.same(await outcome(skipping, 'a'), [0, ['2 skipped, as listed above', '4 passed, 0 failed']]);
+});
+
+t.test('CI runs a slow stage until it has passed on the files that it covers', async (t) => {
+  const noting = (name: string) => `console.log('ok     ran ${name}', ...process.argv.slice(2));`;
+  const { dir, run } = repository(t, {
+    [mutants]: noting('mutants'),
+    [sanitizers]: noting('sanitizers'),
+    [guests]: noting('qemu'),
+  });
+  const write = (path: string, text: string) => writeFileSync(join(dir, path), text);
+  const ran = async (option: string) => {
+    const { code, said } = await run(option).ended;
+    return [code, ...(said.match(/(?<=^ok +ran ).*/gm) ?? [])];
+  };
+  t.same(await ran('--ci'), [0, 'mutants', 'sanitizers', 'qemu --short']);
+  write('watchdog/README.md', 'a page changes no result');
+  t.same(await ran('--ci'), [0, 'mutants']);
+  t.same(await ran('--all'), [0, 'mutants', 'sanitizers', 'qemu --short']);
+  write('watchdog/new.ts', '');
+  t.same(await ran('--stages'), [0, 'qemu --short']);
+  write('native/keeper.cc', 'changed');
+  write(guests, `${noting('qemu')} process.exitCode = 1;`);
+  t.same(await ran('--stages'), [1, 'sanitizers', 'qemu --short']);
+  write(guests, `${noting('qemu')} process.exitCode = 77;`);
+  t.same(await ran('--stages'), [0, 'qemu --short'], 'a failure is not recorded');
+  t.same(await ran('--stages'), [0, 'qemu --short'], 'nor is a host that can run no guests');
+  rmSync(join(dir, 'watchdog'), { recursive: true });
+  t.same(await ran('--stages'), [1], 'a folder that was renamed does not drop out silently');
+});
+
+t.test('the test files of a stage run once, and in CI only until they have passed', async (t) => {
+  const noting = `console.log('ok - ran', ...process.argv.slice(2));`;
+  const { dir, run } = repository(t, {
+    '.ci/stages': 'some labs: none: test/labs/*.test.ts src\n',
+    'src/a.ts': '',
+    'test/labs/b.slow.test.ts': '',
+    'dist/test/labs/b.slow.test.js': '',
+    'dist/test/c.slow.test.js': '',
+    [runner]: `${noting} ${counted}`,
+  });
+  const ran = async (...args: readonly string[]) => {
+    const { code, said } = await run(...args).ended;
+    return [code, ...(said.replace(/dist\/test\/|\.test\.js/g, '').match(/(?<=^ok - ran ).*/gm) ?? [])];
+  };
+  t.same(await ran('--ci'), [0, 'a c.slow', 'labs/b.slow']);
+  t.same(await ran('--ci'), [0, 'a c.slow']);
+  t.same(await ran('--all'), [0, 'a c.slow', 'labs/b.slow']);
+  t.same(await ran('labs'), [0, 'labs/b.slow']);
+  writeFileSync(join(dir, 'src/a.ts'), 'changed');
+  writeFileSync(join(dir, runner), `${noting} console.log('# { total: 2, pass: 1, fail: 1 }');`);
+  t.same(await ran('--stages'), [1, 'labs/b.slow']);
+  t.same(await ran('--stages'), [1, 'labs/b.slow'], 'a failure is not recorded');
 });
 
 t.test('it finds test files by the beginning of a folder or a file', async (t) => {
@@ -96,7 +156,7 @@ t.test('it finds test files by the beginning of a folder or a file', async (t) =
   t.same(await chosen('lease', 'a'), [0, 'core/fencing/lease.test.js', 'a.test.js']);
   const quick = ['a.test.js', 'core/fencing/lease.test.js', 'core/log/views.test.js'];
   t.same(await chosen(), [0, ...quick]);
-  t.same(await chosen('--all'), [0, 'host/release.slow.test.js', ...quick]);
+  t.same(await chosen('--all'), [0, ...quick, 'host/release.slow.test.js']);
   t.same(await chosen('host'), [0, 'host/release.slow.test.js']);
   const { code, said } = await run('nothing').ended;
   t.equal(code, 1);
@@ -110,7 +170,7 @@ t.test('at a signal it ends at once, with everything that it has started', async
     const { dir, run } = repository(t, path === runner ? startsIt : { [path]: endless });
     const pids = join(dir, 'pids');
     const { child, ended } = run();
-    await until(`${path} to run`, () => existsSync(pids), 10_000);
+    await eventually(`${path} to run`, () => existsSync(pids));
     const both = readFileSync(pids, 'utf8').trim().split(' ').map(Number);
     child.kill('SIGTERM');
     t.equal((await ended).code, 143);
