@@ -15,6 +15,7 @@ import { HoldfastError } from '../../src/core/errors.js';
 import { FakeAgentControl, fittingTiming, healthyReport, somePreview } from '../fixtures/agent/fake-agent-control.js';
 import { changeLeaderAt } from '../fixtures/agent/leader-change.js';
 import { runHoldfast as run, withOutput } from '../fixtures/agent/run-holdfast.js';
+import { eventually } from '../fixtures/patience.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-cli-'));
 const socketPath = join(directory, 'holdfast.sock');
@@ -932,7 +933,15 @@ t.test('watch --json escapes characters that could mislead a reader', async (t) 
   const watched = new FakeAgentControl();
   const second = createStatusServer({ socketPath: path, control: watched, clientCredentials: () => client, log });
   await second.listen();
-  const watch = run(['watch', '--json', '--socket', path]);
+  let hasPrinted = false;
+  const watch = withOutput(() => {
+    const write = output.stdout.write.bind(output.stdout);
+    output.stdout.write = (...args) => {
+      hasPrinted = true;
+      return write(...args);
+    };
+    return runProgram('holdfast', ['watch', '--json', '--socket', path]);
+  });
   while (watched.listeners === 0) await sleep(10);
   watched.emit({
     number: 1,
@@ -943,8 +952,7 @@ t.test('watch --json escapes characters that could mislead a reader', async (t) 
     text: 'a\u009b\u2028\u202e',
     detail: {},
   });
-  // The server sends events in a later turn.
-  await sleep(100);
+  await eventually('the event to be printed', () => hasPrinted);
   await second.close();
   t.match((await watch).stdout, '"text":"a\\u009b\\u2028\\u202e"');
 });

@@ -10,11 +10,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
 import { parseMetrics } from '../fixtures/agent/prometheus-text.js';
+import { patienceMs } from '../fixtures/patience.js';
 
 const daemon = fileURLToPath(new URL('../../src/daemon/holdfastd.js', import.meta.url));
 
-/** Node may take this long to start on a loaded host. */
-const startLimitMs = 20_000;
 /** The daemon waits 4 s for its watchdog and corosync when it stops. */
 const endLimitMs = 10_000;
 
@@ -42,8 +41,8 @@ function start(t: Test, socketIn = '.') {
   return { child, said, directory, stateDir: join(directory, 'state') };
 }
 
-async function until(limitMs: number, condition: () => boolean): Promise<boolean> {
-  for (let ms = 0; ms < limitMs && !condition(); ms += 20) await sleep(20);
+async function until(condition: () => boolean): Promise<boolean> {
+  for (let ms = 0; ms < patienceMs && !condition(); ms += 20) await sleep(20);
   return condition();
 }
 
@@ -55,18 +54,16 @@ async function stopped(child: ChildProcess): Promise<unknown> {
 
 t.test('SIGHUP is ignored and logged', async (t) => {
   const { child, said } = start(t);
-  t.ok(
-    await until(startLimitMs, () => said.some((line) => line.includes('holdfastd') && line.includes('is starting'))),
-  );
+  t.ok(await until(() => said.some((line) => line.includes('holdfastd') && line.includes('is starting'))));
   child.kill('SIGHUP');
-  t.ok(await until(startLimitMs, () => said.some((line) => line.includes('SIGHUP is ignored'))));
+  t.ok(await until(() => said.some((line) => line.includes('SIGHUP is ignored'))));
   t.equal(await stopped(child), 0, 'SIGTERM stops it');
 });
 
 t.test('the daemon exits although a write never returns', async (t) => {
   const { child, stateDir } = start(t);
   const notes = join(stateDir, 'resets', 'boot.json');
-  t.ok(await until(startLimitMs, () => existsSync(notes)));
+  t.ok(await until(() => existsSync(notes)));
   // Opening a FIFO waits for a reader.
   while (spawnSync('mkfifo', [`${notes}.new`]).status !== 0) await sleep(20);
   await stopped(child);
@@ -75,7 +72,7 @@ t.test('the daemon exits although a write never returns', async (t) => {
 
 t.test('the daemon survives the loss of its terminal', async (t) => {
   const { child, said } = start(t);
-  t.ok(await until(startLimitMs, () => said.some((line) => line.includes('is starting'))));
+  t.ok(await until(() => said.some((line) => line.includes('is starting'))));
   child.stdout.destroy();
   child.kill('SIGHUP');
   await sleep(500);
@@ -87,7 +84,7 @@ t.test(
   'the daemon stops after a new validation, if nothing is armed, so that its restart takes it into account',
   async (t) => {
     const { child, said, stateDir } = start(t);
-    t.ok(await until(startLimitMs, () => said.some((line) => line.includes('is starting'))));
+    t.ok(await until(() => said.some((line) => line.includes('is starting'))));
     const ended = once(child, 'exit').then(([code]) => code);
     mkdirSync(join(stateDir, 'watchdog'), { recursive: true });
     writeFileSync(join(stateDir, 'watchdog', 'watchdog0.json'), 'whatever it says');
@@ -103,7 +100,7 @@ t.test(
 t.test('the daemon writes its metrics to a file', async (t) => {
   const { child, directory } = start(t);
   const file = join(directory, 'metrics.prom');
-  t.ok(await until(startLimitMs, () => existsSync(file)));
+  t.ok(await until(() => existsSync(file)));
   t.match(parseMetrics(readFileSync(file, 'utf8')).get('holdfast_protected')?.samples, [{ value: 0 }]);
   t.equal(await stopped(child), 0);
 });
@@ -111,12 +108,12 @@ t.test('the daemon writes its metrics to a file', async (t) => {
 t.test('the daemon works without its socket, and opens it as soon as it can', async (t) => {
   // The configuration file is where the directory of the socket should be.
   const { child, said, directory } = start(t, 'holdfast.conf');
-  t.ok(await until(startLimitMs, () => said.some((line) => line.includes('is starting'))));
+  t.ok(await until(() => said.some((line) => line.includes('is starting'))));
   t.ok(said.some((line) => line.includes('keeps running without its socket: cannot listen on')));
   t.ok(said.some((line) => line.includes('only root may make changes')));
-  t.ok(await until(startLimitMs, () => said.some((line) => line.includes('the metrics cannot be written (ENOTDIR'))));
+  t.ok(await until(() => said.some((line) => line.includes('the metrics cannot be written (ENOTDIR'))));
   rmSync(join(directory, 'holdfast.conf'));
   // It retries every 5 s.
-  t.ok(await until(startLimitMs, () => existsSync(join(directory, 'holdfast.conf', 'socket'))));
+  t.ok(await until(() => existsSync(join(directory, 'holdfast.conf', 'socket'))));
   t.equal(await stopped(child), 0);
 });

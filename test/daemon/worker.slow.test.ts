@@ -8,7 +8,6 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parse } from 'smol-toml';
 import t, { type Test } from 'tap';
-import { until } from '../../scripts/labs/command.js';
 import { createStatusServer } from '../../src/api/status-server.js';
 import { noHosts } from '../../src/control/changes/planned-change.js';
 import { parseMutation } from '../../src/control/changes/table.js';
@@ -20,6 +19,7 @@ import type { ResourceDriver } from '../../src/ports/resource-driver.js';
 import { plantedBundle } from '../fixtures/agent/planted-bundle.js';
 import { checkingDrivers, everything } from '../fixtures/configuration.js';
 import { isAlive } from '../fixtures/host/live-process.js';
+import { eventually } from '../fixtures/patience.js';
 import { newWorld } from '../fixtures/sim/simulated-cluster.js';
 import { controlOf } from '../fixtures/sim/simulated-status.js';
 
@@ -35,7 +35,7 @@ function workerPids(): number[] {
   return readdirSync('/proc').filter(isChild).map(Number).filter(isAlive);
 }
 
-const untilWorkers = (count: number) => until(`${count} workers`, () => workerPids().length === count, 60_000);
+const untilWorkers = (count: number) => eventually(`${count} workers`, () => workerPids().length === count);
 const setComment = (comment: string) => parseMutation('/v1/resources/{sid}', 'ocf:a', { comment });
 
 async function start(t: Test, limits: Partial<typeof workerLimits> = {}, more: Partial<ResourceDriver> = {}) {

@@ -23,10 +23,7 @@ const ofProxmox = [
   '/usr/share/pve-manager/',
 ];
 
-const timeout = 600_000;
-t.setTimeout(timeout);
-
-t.test('the package', { timeout, skip: process.getuid?.() !== 0 && 'needs root' }, async (t) => {
+t.test('the package', { skip: process.getuid?.() !== 0 && 'needs root' }, async (t) => {
   const file = await buildPackage();
   const listing = execFileSync('dpkg-deb', ['--contents', file], { encoding: 'utf8' });
   const paths = [...listing.matchAll(/ \.(\/\S+)/g)].map(([, path = '']) => path);

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { ResourceRecord } from '../../scripts/labs/cluster/records.js';
 import { root } from '../../scripts/labs/command.js';
+import { patienceMs } from '../fixtures/patience.js';
 
 const agent = join(root, 'scripts/labs/cluster/ocf/exclusive');
 const [success, failed, configured, notRunning] = [0, 1, 6, 7];
@@ -23,7 +24,7 @@ function machines(t: Test) {
       OCF_RESOURCE_INSTANCE: 'test',
       OCF_RESKEY_record: directory,
     };
-    return spawnSync(agent, [action], { env, timeout: 20_000 }).status;
+    return spawnSync(agent, [action], { env, timeout: patienceMs }).status;
   };
   t.teardown(() => {
     for (const machine of ['one', 'two']) run(machine, 'stop');

@@ -5,9 +5,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
 import type { Lab } from '../../scripts/labs/cluster/lab.js';
-import { until } from '../../scripts/labs/command.js';
 import { labFor, machinePid } from '../fixtures/labs/lab-cluster.js';
 import { needsRoot } from '../fixtures/needs-root.js';
+import { eventually } from '../fixtures/patience.js';
 
 const agent = fileURLToPath(new URL('../fixtures/labs/lab-agent.js', import.meta.url));
 
@@ -15,16 +15,13 @@ const isRunning = async (lab: Lab) => (await lab.try('agent-pid', 1)).code === 0
 const starts = async (lab: Lab) => (await lab.run('log', 1)).split('\n').length;
 const state = (pid: string) => /^State:\s+(\S)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];
 
-/** Ten times RESTART_MS and a start of Node, for a busy host. */
-const restartLimitMs = 5_000;
-
 async function restarts(t: Test, lab: Lab): Promise<void> {
   for (const verb of ['agent-kill', 'agent-term']) {
     const before = await lab.run('agent-pid', 1);
     const count = await starts(lab);
     await lab.run(verb, 1);
     const isBack = async () => (await isRunning(lab)) && (await starts(lab)) > count;
-    await until(`a restart after ${verb}`, isBack, restartLimitMs);
+    await eventually(`a restart after ${verb}`, isBack);
     t.not(await lab.run('agent-pid', 1), before, 'a new process');
   }
 }
@@ -37,10 +34,10 @@ async function holds(t: Test, lab: Lab): Promise<void> {
   t.notOk(await isRunning(lab), 'not restarted after three times RESTART_MS');
   t.match((await lab.try('agent-kill', 1)).err, /^lab: no agent runs on node 1$/);
   await lab.run('agent-unhold', 1);
-  await until('a restart after agent-unhold', () => isRunning(lab), restartLimitMs);
+  await eventually('a restart after agent-unhold', () => isRunning(lab));
   await lab.run('agent-stop', 1);
   await lab.run('agent-stop', 1);
-  await until('the end after agent-stop', async () => !(await isRunning(lab)), restartLimitMs);
+  await eventually('the end after agent-stop', async () => !(await isRunning(lab)));
   await lab.run('agent-start', 1);
   await lab.run('agent-start', 1);
   t.ok(await isRunning(lab), 'started');
@@ -59,11 +56,11 @@ async function boots(t: Test, lab: Lab): Promise<void> {
   await lab.run('power-off', 1);
   t.match((await lab.try('emulator', 1, 'status')).err, /no power/);
   await lab.run('boot', 1);
-  await until('the agent, which agent-stop holds until the next boot', () => isRunning(lab), restartLimitMs);
+  await eventually('the agent, which agent-stop holds until the next boot', () => isRunning(lab));
   const emulatorLines = () => readFileSync(lab.path(1, 'emulator.log'), 'utf8').split('\n').length;
   const before = emulatorLines();
   process.kill(machinePid(lab, 1), 'SIGKILL');
-  await until('the agent to die with its machine', async () => !(await isRunning(lab)), 2_000);
+  await eventually('the agent to die with its machine', async () => !(await isRunning(lab)));
   const status = await lab.run('emulator', 1, 'status');
   t.doesNotThrow(() => JSON.parse(status), 'the watchdog is still there after a reset');
   await lab.run('boot', 1);
@@ -73,7 +70,7 @@ async function boots(t: Test, lab: Lab): Promise<void> {
 t.test('the agent of a node', needsRoot, async (t) => {
   const lab = labFor(t, { NOAGENT: '', AGENT: agent, AGENT_ENV: 'GREETING=hello' });
   await lab.run('up', 1);
-  const said = await until('the agent to start', async () => (await lab.try('log', 1)).out, restartLimitMs);
+  const said = await eventually('the agent to start', async () => (await lab.try('log', 1)).out);
   t.match(JSON.parse(said), { greeting: 'hello', arguments: ['--config', lab.path(1, 'holdfast.conf')] });
   await lab.run('in', 1, 'test', '-S', lab.path(1, 'watchdog.sock'));
   await lab.run('emulator', 1, 'no-reboot', 'on');

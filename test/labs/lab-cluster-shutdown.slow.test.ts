@@ -3,11 +3,9 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import t from 'tap';
 import { machines } from '../../scripts/labs/cluster/lab.js';
-import { until } from '../../scripts/labs/command.js';
 import { labFor } from '../fixtures/labs/lab-cluster.js';
 import { needsRoot } from '../fixtures/needs-root.js';
-
-const limitMs = 30_000;
+import { eventually } from '../fixtures/patience.js';
 
 t.test('a power cut with a UPS', needsRoot, async (t) => {
   const lab = labFor(t, { NOAGENT: '' });
@@ -21,24 +19,20 @@ t.test('a power cut with a UPS', needsRoot, async (t) => {
   await lab.run('cli', 1, 'add', 'ocf:db', ...bulky, '--node', 'node3');
   await lab.run('cli', 1, 'add', 'ocf:web', ...bulky, '--node', 'node2', '--requires', 'ocf:db');
   const places = async () => (await lab.status(1))?.services.map(({ node, running }) => (running ? node : '-')).join();
-  await until('both to run', async () => (await places()) === 'node3,node2', limitMs);
+  await eventually('both to run', async () => (await places()) === 'node3,node2');
 
   const output = await lab.run('cli', 2, 'cluster', 'shutdown', '--yes', '--power-off', '--auto-start');
   t.match(output, /the cluster is shut down: the nodes are powering off/);
   const requestOf = (node: number): string => lab.shared(`node${node}.systemctl`);
-  await until('all nodes to power off', async () => machines.every((node) => existsSync(requestOf(node))), limitMs);
+  await eventually('all nodes to power off', async () => machines.every((node) => existsSync(requestOf(node))));
   await lab.run('shutdown', ...machines);
 
   await lab.run('boot', 1, 2);
   const warnings = async () => (await lab.status(1))?.warnings.map(({ text }) => text).join() ?? '';
-  await until(
-    'the cluster to wait for node3',
-    async () => /waits up to \d+ s for node3/.test(await warnings()),
-    limitMs,
-  );
+  await eventually('the cluster to wait for node3', async () => /waits up to \d+ s for node3/.test(await warnings()));
   t.equal(await places(), '-,-');
   await lab.run('boot', 3);
-  await until('both to run where they did', async () => (await places()) === 'node3,node2', limitMs);
+  await eventually('both to run where they did', async () => (await places()) === 'node3,node2');
 
   t.match(await lab.run('cli', 1, 'maintenance', 'enable', 'node3', '--wait'), /you can power it off now/);
   t.match(await lab.run('cli', 1, 'maintenance', 'disable', 'node3', '--wait'), /its resources have returned/);

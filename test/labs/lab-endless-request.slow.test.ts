@@ -3,10 +3,10 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { until } from '../../scripts/labs/command.js';
 import { plantedBundle } from '../fixtures/agent/planted-bundle.js';
 import { labFor } from '../fixtures/labs/lab-cluster.js';
 import { needsRoot } from '../fixtures/needs-root.js';
+import { eventually } from '../fixtures/patience.js';
 
 const [boundMs, requestMs] = [14_000, 30_000];
 
@@ -19,7 +19,7 @@ t.test('an endless preview and an endless review fail, and no node loses its lea
   await lab.up();
   for (const node of lab.machines) {
     await lab.run('cli', node, 'add', `ocf:r${node}`, '--agent', 'Dummy', '--node', `node${node}`, `fake=${node}`);
-    await until(`ocf:r${node} to run`, async () => (await lab.runsOn(`ocf:r${node}`)) === node, 60_000);
+    await eventually(`ocf:r${node} to run`, async () => (await lab.runsOn(`ocf:r${node}`)) === node);
   }
   const boots = lab.machines.map((node) => lab.pidOf(node));
   const before = await lab.status(1);

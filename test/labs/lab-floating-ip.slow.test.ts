@@ -4,11 +4,10 @@ import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { Lab, machines } from '../../scripts/labs/cluster/lab.js';
-import { until } from '../../scripts/labs/command.js';
 import { needsRoot } from '../fixtures/needs-root.js';
+import { eventually, patienceMs } from '../fixtures/patience.js';
 
 const address = '192.0.2.77';
-const limitMs = 120_000;
 const server = `import { createServer } from 'node:http';
 import { hostname } from 'node:os';
 createServer((_, response) => response.end(hostname())).listen(80, '${address}');`;
@@ -33,11 +32,11 @@ t.test('a web stack follows its link', needsRoot, async (t) => {
     (await lab.try('client', 'curl', '-sm1', '--noproxy', '*', `http://${address}/`)).out;
   writeFileSync(lab.shared('server.mjs'), server);
   const add = (...args: readonly string[]) =>
-    lab.tryWithin(limitMs, 'cli', 1, 'add', ...args, '--stack', 'web', '--wait');
+    lab.tryWithin(patienceMs, 'cli', 1, 'add', ...args, '--stack', 'web', '--wait');
   t.match(await add('ocf:ip', '--agent', 'IPaddr2', `ip=${address}`, 'cidr_netmask=24'), { code: 0 });
   const program = [`binfile=${process.execPath}`, `cmdline_options=${lab.shared('server.mjs')}`];
   t.match(await add('ocf:web', '--agent', 'anything', ...program), { code: 0 });
-  await until('the web server', async () => (await servedBy()) !== '', limitMs);
+  await eventually('the web server', async () => (await servedBy()) !== '');
   // Each node has to have seen its link.
   await sleep(12_000);
 
@@ -45,7 +44,7 @@ t.test('a web stack follows its link', needsRoot, async (t) => {
     const owner = await servedBy();
     const pulledMs = performance.now();
     await setPort(owner, 'down');
-    await until('another node to answer', async () => !['', owner].includes(await servedBy()), limitMs);
+    await eventually('another node to answer', async () => !['', owner].includes(await servedBy()));
     t.comment(
       `${pull} cable: the client was served again after ${((performance.now() - pulledMs) / 1_000).toFixed(1)} s`,
     );

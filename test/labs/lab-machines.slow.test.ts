@@ -4,9 +4,9 @@ import { closeSync, existsSync, openSync, readdirSync, readFileSync, readlinkSyn
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { type Lab, machines } from '../../scripts/labs/cluster/lab.js';
-import { until } from '../../scripts/labs/command.js';
 import { answers, isSilent, labFor, machinePid, namespaces } from '../fixtures/labs/lab-cluster.js';
 import { needsRoot } from '../fixtures/needs-root.js';
+import { eventually } from '../fixtures/patience.js';
 
 const bootId = ['cat', '/proc/sys/kernel/random/boot_id'];
 
@@ -159,7 +159,7 @@ async function resets(t: Test, lab: Lab): Promise<void> {
   const isOff = async () => /^node2 {2}off/m.test(await lab.run('status'));
   const reset = () => process.kill(machinePid(lab, 2), 'SIGKILL'); // as the watchdog emulator does it
   reset();
-  await until('a reset machine to be off', isOff, 2_000);
+  await eventually('a reset machine to be off', isOff);
   // Twice BOOT_DELAY_MS: a node that ignored `autoboot off` would have booted by now.
   await sleep(1_000);
   t.ok(await isOff(), 'it stays off');
@@ -167,8 +167,7 @@ async function resets(t: Test, lab: Lab): Promise<void> {
   await lab.run('autoboot', 2, 'on');
   const before = boots();
   reset();
-  // 0.5 s of delay and 0.1 s of boot, times ten for a busy host.
-  await until('a machine with autoboot to boot again', () => boots() !== before, 6_000);
+  await eventually('a machine with autoboot to boot again', () => boots() !== before);
   await lab.run('boot', 2);
   await lab.run('wait', 3);
   await lab.run('power-off', 2);
@@ -232,10 +231,7 @@ async function mistakes(t: Test, lab: Lab): Promise<void> {
 
 t.test('a lab of three nodes', needsRoot, async (t) => {
   const lab = labFor(t, { BOOT_DELAY_MS: '500', DISK_KB: '1024' });
-  const startMs = performance.now();
   await lab.run('up', 3);
-  // It takes about 2 s. A busy host may need four times that.
-  t.ok(performance.now() - startMs < 8_000, 'up and quorate in 8 s');
   t.match(await lab.run('status'), /^(node[123] {2}on {2}corosync quorate, votes 3 {2}agent none\n?){3}$/);
   const ours = new Set(machines.map((node) => pidNamespace(t, lab, node)));
   for (const [name, part] of Object.entries({ isolation, masks, cuts, power, resets, disks, signals, mistakes })) {

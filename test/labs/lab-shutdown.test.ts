@@ -3,13 +3,11 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
 import type { Lab } from '../../scripts/labs/cluster/lab.js';
-import { until } from '../../scripts/labs/command.js';
 import { labFor } from '../fixtures/labs/lab-cluster.js';
 import { needsRoot } from '../fixtures/needs-root.js';
+import { eventually, patienceMs } from '../fixtures/patience.js';
 
 const bootId = (lab: Lab, node: number) => readFileSync(lab.path(node, 'boot_id'), 'utf8');
-/** Almost twice the fence bound. A cluster of three has done everything that this test waits for by then. */
-const limitMs = 30_000;
 
 /** Returns the names of the events in the watchdog emulator's log. */
 function watchdogEvents(lab: Lab, node: number): string[] {
@@ -24,7 +22,7 @@ t.test('orderly shutdowns', needsRoot, async (t) => {
   await lab.run('cli', 1, 'add', 'ocf:bulky', '--agent', 'ocf:holdfast:bulky', '--node', 'node3');
   const service = async () => (await lab.status(1))?.services[0];
   const isGuarded = async () => (await service())?.state === 'started' && watchdogEvents(lab, 3).includes('open');
-  await until('the service to run under a watchdog', isGuarded, limitMs);
+  await eventually('the service to run under a watchdog', isGuarded);
   t.equal((await service())?.node, 'node3');
   const before = bootId(lab, 3);
 
@@ -32,12 +30,12 @@ t.test('orderly shutdowns', needsRoot, async (t) => {
   t.not(bootId(lab, 3), before, 'a new boot');
   const ends = watchdogEvents(lab, 3).filter((event) => event === 'magic-close' || event === 'killed');
   t.strictSame(ends, ['magic-close'], 'the agent released the watchdog, and there was no reset');
-  await lab.untilWhole(limitMs);
+  await lab.untilWhole(patienceMs);
   t.not((await service())?.node, 'node3', 'the policy moved the service to another node');
 
   // While a service runs on node1, node2 and node3 would stay on for its quorum.
   await lab.run('cli', 1, 'disable', 'ocf:bulky');
-  await until('the service to stop', async () => (await service())?.state === 'stopped', limitMs);
+  await eventually('the service to stop', async () => (await service())?.state === 'stopped');
   // Alone, node1 has no quorum, and on a busy host it may be reset before the others are back.
   await lab.run('autoboot', 1, 'on');
   t.match(await lab.run('shutdown', 2, 3), /this node can power off now/);
@@ -45,5 +43,5 @@ t.test('orderly shutdowns', needsRoot, async (t) => {
   t.match((await lab.try('shutdown', 2)).err, /^lab: node 2 is off/);
   t.match((await lab.try('reboot')).err, /^lab: the node is missing/);
   await lab.run('boot', 2, 3);
-  await lab.untilWhole(2 * limitMs);
+  await lab.untilWhole(patienceMs);
 });

@@ -3,19 +3,19 @@
 import { mkdirSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import { type Lab, machines } from '../../scripts/labs/cluster/lab.js';
-import { until } from '../../scripts/labs/command.js';
 import type { ResetReport, ResetsReport } from '../../src/resets/report.js';
 import { labFor } from '../fixtures/labs/lab-cluster.js';
 import { needsRoot } from '../fixtures/needs-root.js';
+import { eventually } from '../fixtures/patience.js';
 
 async function resets(lab: Lab, node: number): Promise<readonly ResetReport[]> {
   const { code, out } = await lab.try('cli', node, 'why', '--all', '--json');
   return code === 0 ? (JSON.parse(out) as ResetsReport).resets : [];
 }
 
-async function untilOff(lab: Lab, node: number, limitMs: number): Promise<void> {
+async function untilOff(lab: Lab, node: number, _limitMs: number): Promise<void> {
   const isOff = async () => (await lab.run('status')).split('\n').some((line) => line.startsWith(`node${node}  off`));
-  await until(`node${node} to be reset`, isOff, limitMs);
+  await eventually(`node${node} to be reset`, isOff);
 }
 
 /** Returns a lab in which each node runs a service, so that each has an armed watchdog. */
@@ -28,7 +28,7 @@ async function busyLab(t: Test): Promise<Lab> {
     await lab.run('cli', 1, 'add', `ocf:r${node}`, '--agent', 'ocf:holdfast:exclusive', `record=${record}`);
   }
   const areArmed = async () => (await lab.statuses()).every((status) => status?.watchdog.state === 'armed');
-  await until('every watchdog to be armed', areArmed, 30_000);
+  await eventually('every watchdog to be armed', areArmed);
   return lab;
 }
 
@@ -41,7 +41,7 @@ async function whyAfterBoot(lab: Lab, node: number, known: number): Promise<Rese
       all.length > known && all[0]?.evidence.some(({ text }) => /^they saw this node come back/.test(text)) === true
     );
   };
-  await until(`the reset of node${node} to be explained`, isComplete, 30_000);
+  await eventually(`the reset of node${node} to be explained`, isComplete);
   return (await resets(lab, node))[0];
 }
 

@@ -9,9 +9,7 @@ import { repair } from '../../scripts/labs/runner/node-faults.js';
 import { WebServer } from '../../scripts/labs/stages.js';
 import { needsRoot } from '../fixtures/needs-root.js';
 import { browserFor, button, confirmChange, dialog, headline, resource } from '../fixtures/page/browser.js';
-
-/** For everything that a busy host may need longer for than the protocol does. */
-const patienceMs = 120_000;
+import { patienceMs } from '../fixtures/patience.js';
 
 /** Longer than the lease of these agents, 7 s. */
 const floodMs = 10_000;

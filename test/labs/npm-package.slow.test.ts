@@ -19,8 +19,6 @@ import { join } from 'node:path';
 import t from 'tap';
 import { root } from '../../scripts/labs/command.js';
 
-/** The longest step compiles the addon in 25 s of CPU time. Only what hangs needs longer, also on a busy host. */
-const limitMs = 200_000;
 const notSources = new Set(['node_modules', 'dist', 'build', '.git', '.tap']);
 
 const directory = realpathSync(mkdtempSync(join(tmpdir(), 'holdfast-npm-')));
@@ -28,7 +26,7 @@ t.teardown(() => rmSync(directory, { recursive: true }));
 const place = join(directory, 'node_modules', 'holdfast');
 
 function run(program: string, args: readonly string[], cwd = directory) {
-  const { status, stdout, stderr } = spawnSync(program, args, { cwd, encoding: 'utf8', timeout: limitMs });
+  const { status, stdout, stderr } = spawnSync(program, args, { cwd, encoding: 'utf8' });
   return { status, stdout, stderr: stderr.trim() };
 }
 

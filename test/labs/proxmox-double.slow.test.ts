@@ -3,12 +3,10 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { until } from '../../scripts/labs/command.js';
 import { ProxmoxLab } from '../../scripts/labs/proxmox/lab.js';
 import { messages } from '../../scripts/labs/proxmox/messages.js';
 import { needsRoot } from '../fixtures/needs-root.js';
-
-const limitMs = 30_000;
+import { eventually } from '../fixtures/patience.js';
 
 t.test('the Proxmox VE double', needsRoot, async (t) => {
   const lab = new ProxmoxLab('holdfast-test', { NOAGENT: '1' });
@@ -32,8 +30,7 @@ t.test('the Proxmox VE double', needsRoot, async (t) => {
       socket.on('data', (data) => { process.stdout.write(data); if (data.includes('"id":1')) socket.destroy(); });`;
     return lab.run('in', node, process.execPath, '-e', script);
   };
-  const reaches = (id: number, step: string) =>
-    until(step, async () => (await pve.migrationStep(id)) === step, limitMs);
+  const reaches = (id: number, step: string) => eventually(step, async () => (await pve.migrationStep(id)) === step);
   const ends = async (id: number) => (await pve.runs(id)).map(({ node, end }) => `${node} ${end}`);
 
   await t.test('/etc/pve', async (t) => {
@@ -55,14 +52,14 @@ t.test('the Proxmox VE double', needsRoot, async (t) => {
     await sh(2, 'mkdir late >/dev/null 2>&1 & sleep 2; kill -KILL $!');
     t.notOk((await pve.list('')).includes('late/'));
     await pve.hang(2, null);
-    await until('the write of the killed process', async () => (await pve.list('')).includes('late/'), limitMs);
+    await eventually('the write of the killed process', async () => (await pve.list('')).includes('late/'));
 
     await pve.setNodeHabits(2, { undoNextRenameMs: 200 });
     t.equal(await sh(2, 'mv nodes/node1/qemu-server/100.conf local/qemu-server/'), '');
-    await until('the rename to be undone', async () => (await pve.fileNode(100)) === 1, limitMs);
+    await eventually('the rename to be undone', async () => (await pve.fileNode(100)) === 1);
 
     const { starttime } = JSON.parse(await sh(3, 'cat .version'));
-    await pve.restartPmxcfs(3, limitMs);
+    await pve.restartPmxcfs(3, 30_000);
     t.match(await sh(3, 'ls -A; cat .version'), /^cat: .*No such file/);
     await pve.restartPmxcfs(3, 0);
     t.not(JSON.parse(await sh(3, 'cat .version')).starttime, starttime);
@@ -94,7 +91,7 @@ t.test('the Proxmox VE double', needsRoot, async (t) => {
     t.equal(await sh(1, 'ls /run/qemu-server'), '100.pid\n100.qmp');
     await pve.setNodeHabits(1, { nextRequest: 'dies' });
     t.equal(await helper(1, 'start', 'vm:100'), '');
-    await until('the start without its helper', () => pve.where(100), limitMs);
+    await eventually('the start without its helper', () => pve.where(100));
     t.same(await ends(100), ['1 shutdown', '1 killed', '1 null']);
     t.match(await sh(1, 'cat /proc/net/unix'), / \/var\/run\/qemu-server\/100\.qmp$/m);
 
@@ -112,8 +109,8 @@ t.test('the Proxmox VE double', needsRoot, async (t) => {
   await t.test('the HA daemons', async (t) => {
     await pve.haAdd(200);
     await pve.crmCommand('enable-node-maintenance node3');
-    await until('maintenance', async () => (await pve.managerStatus())?.node_status?.node3 === 'maintenance', limitMs);
-    await until('an active LRM', async () => (await pve.lrmStatus(2))?.state === 'active', limitMs);
+    await eventually('maintenance', async () => (await pve.managerStatus())?.node_status?.node3 === 'maintenance');
+    await eventually('an active LRM', async () => (await pve.lrmStatus(2))?.state === 'active');
     t.equal(await sh(2, `dpkg-query -W -f '\${Version}' pve-ha-manager; test -d /run/watchdog-mux.active`), '5.2.0');
     for (const unit of ['pve-ha-lrm', 'pve-ha-crm', 'watchdog-mux']) {
       for (const node of lab.machines) await sh(node, `systemctl stop ${unit} && systemctl mask ${unit}.service`);
@@ -133,7 +130,7 @@ t.test('the Proxmox VE double', needsRoot, async (t) => {
 
     await pve.setGuestHabits(101, { holdMigrationAt: 'copying' });
     const cancelled = helper(2, 'migrate', 'vm:101', 'node3', 'online');
-    await until('progress', () => existsSync(`${prefix()}.progress`), limitMs);
+    await eventually('progress', () => existsSync(`${prefix()}.progress`));
     await reaches(101, 'copying');
     await pve.hang(3, 'all');
     const stuck = sh(3, 'ls');
@@ -168,7 +165,7 @@ t.test('the Proxmox VE double', needsRoot, async (t) => {
     t.equal(await helper(3, 'start', 'vm:100'), 'OK');
     await pve.write('ha/manager_status', '{"service_status":{"ct:200":{"node":"node2","state":"started"}}}');
     await sh(1, 'systemctl unmask pve-ha-crm watchdog-mux && systemctl start pve-ha-crm');
-    await until('a master', async () => (await pve.managerStatus())?.master_node, limitMs);
+    await eventually('a master', async () => (await pve.managerStatus())?.master_node);
     await sh(1, 'systemctl stop watchdog-mux');
     t.match(await pve.violations(), [/100 was started on node3 while/, /without a uid/, /while it had clients/]);
   });

@@ -6,10 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import { until } from '../../scripts/labs/command.js';
 import { Guest, isReady } from '../../scripts/labs/qemu/guest.js';
-
-const limitMs = 10_000;
+import { eventually, patienceMs } from '../fixtures/patience.js';
 
 /** One of QEMU's sockets: the lines that the lab wrote to it, and `say` to write back. */
 async function openPort(path: string, answer: (line: string) => string | null = () => null) {
@@ -60,8 +58,7 @@ async function guestOf(t: Test, answer: (line: string) => string | null = done) 
   const { lines } = ports.qmp;
   /** The number of times that the lab told QEMU to stop the guest at its next reset. */
   const catches = () => lines.filter((line) => line.includes('"shutdown"')).length;
-  const keepsRunning = () =>
-    until('the machine to go on', () => lines.some((line) => line.includes('"cont"')), limitMs);
+  const keepsRunning = () => eventually('the machine to go on', () => lines.some((line) => line.includes('"cont"')));
   return { guest, ...ports, catches, keepsRunning };
 }
 
@@ -69,11 +66,11 @@ t.test('resets are caught only once the present boot has answered', async (t) =>
   const { guest, observer, catches, keepsRunning } = await guestOf(t);
   const question = async () => {
     const from = observer.lines.length;
-    await until('a question', () => observer.lines.length > from, limitMs);
+    await eventually('a question', () => observer.lines.length > from);
     return observer.lines.at(-1);
   };
   observer.say(`clock ${await question()} 1000000000`);
-  await until('resets to be caught', () => catches() === 1, limitMs);
+  await eventually('resets to be caught', () => catches() === 1);
   const former = await question();
   guest.reset();
   await keepsRunning();
@@ -81,7 +78,7 @@ t.test('resets are caught only once the present boot has answered', async (t) =>
   await sleep(300);
   t.equal(catches(), 1, 'the resets by the firmware, which runs now, are not caught');
   observer.say(`clock ${await question()} 500000000`);
-  await until('resets to be caught again', () => catches() === 2, limitMs);
+  await eventually('resets to be caught again', () => catches() === 2);
 });
 
 t.test('the boot that a reset ends may answer until QEMU has stopped it', async (t) => {
@@ -92,9 +89,9 @@ t.test('the boot that a reset ends may answer until QEMU has stopped it', async 
     return null;
   });
   guest.reset();
-  await until('the command to stop', () => held.length === 1, limitMs);
+  await eventually('the command to stop', () => held.length === 1);
   const asked = observer.lines.length;
-  await until('more questions', () => observer.lines.length > asked + 1, limitMs);
+  await eventually('more questions', () => observer.lines.length > asked + 1);
   for (const question of observer.lines.slice(asked)) observer.say(`clock ${question} 1000000000`);
   await sleep(300);
   qmp.say(held.join('\n'));
@@ -105,7 +102,7 @@ t.test('the boot that a reset ends may answer until QEMU has stopped it', async 
 
 t.test('a guest whose script fails is reported at once', async (t) => {
   const { guest, console, control } = await guestOf(t);
-  const boot = () => guest.until('boot', 0, isReady, 5_000);
+  const boot = () => guest.until('boot', 0, isReady, patienceMs);
   const waiting = boot();
   console.say('LAB FAILED: no probe on softdog_ping');
   await t.rejects(waiting, /^node1: LAB FAILED: no probe on softdog_ping, before boot/);

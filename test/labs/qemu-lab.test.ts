@@ -15,8 +15,9 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import { root, until } from '../../scripts/labs/command.js';
+import { root } from '../../scripts/labs/command.js';
 import { isAlive } from '../fixtures/host/live-process.js';
+import { eventually } from '../fixtures/patience.js';
 
 const packages = 'qemu-system-x86 mmdebstrap squashfs-tools kmod e2fsprogs xz-utils zstd g++ busybox-static';
 /** The directory is the last argument but one. */
@@ -148,11 +149,11 @@ t.test('what the lab has started ends with it, and half a build is never used', 
     machine.program('g++', `[ $1 = --version ] && exit; sleep 600 & echo $$ $! >"$FAKES/pids"; wait`);
     const lab = machine.start();
     const end = ended(lab);
-    await until('a compiler to run', () => existsSync(pids) && readFileSync(pids, 'utf8') !== '', 10_000);
+    await eventually('a compiler to run', () => existsSync(pids) && readFileSync(pids, 'utf8') !== '');
     const both = readFileSync(pids, 'utf8').trim().split(' ').map(Number);
     lab.kill(signal);
     t.equal((await end).code, signal === 'SIGTERM' ? 143 : null);
-    await until(`the compiler to end after ${signal}`, () => !both.some(isAlive), 10_000);
+    await eventually(`the compiler to end after ${signal}`, () => !both.some(isAlive));
     machine.program('g++', programs['g++']);
     t.match((await machine.run()).said, /building programs/);
     t.notMatch(readdirSync(machine.path('cache')).join(' '), /\.new/);

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
+import { patienceMs } from '../fixtures/patience.js';
 
 const script = fileURLToPath(new URL('../../../scripts/setup', import.meta.url));
 const tools = [
@@ -35,7 +36,11 @@ function runSetup(t: Test, pretended: Readonly<Record<string, string>>, args: re
     writeFileSync(join(bin, name), `#!/bin/bash\n${commands}\n`);
     chmodSync(join(bin, name), 0o755);
   }
-  const { status, stdout, stderr } = spawnSync(script, args, { env: { PATH: bin }, encoding: 'utf8', timeout: 20_000 });
+  const { status, stdout, stderr } = spawnSync(script, args, {
+    env: { PATH: bin },
+    encoding: 'utf8',
+    timeout: patienceMs,
+  });
   return { status, stdout, err: stderr.trim() };
 }
 

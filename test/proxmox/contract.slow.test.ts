@@ -9,10 +9,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import type { Outcome } from '../../scripts/labs/cluster/lab.js';
-import { root, until } from '../../scripts/labs/command.js';
+import { root } from '../../scripts/labs/command.js';
 import { ProxmoxLab } from '../../scripts/labs/proxmox/lab.js';
 import { answerSchema } from '../../src/proxmox/preconditions/answer.js';
 import { needsRoot } from '../fixtures/needs-root.js';
+import { eventually } from '../fixtures/patience.js';
 
 const id = 987_654_321;
 const sid = `vm:${id}`;
@@ -53,7 +54,7 @@ async function contract(t: Test, host: Host): Promise<void> {
   });
   t.match(await helper('start', sid), done);
   t.match(await helper('stop', sid), done);
-  await until('the end of QEMU', async () => (await inspect()).state === 'absent', 30_000);
+  await eventually('the end of QEMU', async () => (await inspect()).state === 'absent');
   t.match(await helper('start', sid), done);
   t.notOk(existsSync(`${file}.task`), 'no task is left');
   t.match(await inspect(), { state: 'running', count: count + 1 });
@@ -66,14 +67,14 @@ async function contract(t: Test, host: Host): Promise<void> {
   t.match(await helper('migrate', sid, 'no-such-node', 'online'), refused);
 
   await inspect('kill');
-  await until('the end of QEMU', async () => (await inspect()).state === 'absent', 30_000);
+  await eventually('the end of QEMU', async () => (await inspect()).state === 'absent');
   await host.setLock('snapshot');
   t.match(await helper('start', sid), refused, 'a locked VM cannot be started');
   await host.setLock(null);
   t.match(await helper('start', sid), done, 'a killed VM can be started again');
 
   t.match(await helper('shutdown', sid, '1'), done, 'a VM that does not shut down is forced off');
-  await until('the end of QEMU', async () => (await inspect()).state === 'absent', 30_000);
+  await eventually('the end of QEMU', async () => (await inspect()).state === 'absent');
   t.match(await helper('shutdown', sid, '1'), done, 'a stopped VM can be shut down');
   t.match(await helper('start', `vm:${id + 1}`), refused, 'a guest without a file cannot be started');
   t.match(await helper('start', `ct:${id + 1}`), refused);

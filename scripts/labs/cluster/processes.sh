@@ -1,6 +1,9 @@
 # Finds, notes and ends the processes of a lab. A note is a file with "PID START". START is the start time in
 # /proc/PID/stat, so that another process that gets the same pid later does not match. Sourced by the other scripts.
 
+# The limit of a wait for something that takes an idle host a moment.
+patience_s=60
+
 # start_of PID: prints the start time. Fails if the process does not exist or is a zombie.
 start_of() {
   local stat

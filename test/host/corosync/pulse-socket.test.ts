@@ -7,6 +7,7 @@ import type { Pulse } from '../../../src/core/links/links.js';
 import { PulseSocket } from '../../../src/host/corosync/pulse-socket.js';
 import type { ClusterConfiguration, ClusterNetwork } from '../../../src/ports/cluster.js';
 import { decodePulse, encodePulse, pulseKey } from '../../../src/wire/pulse.js';
+import { patienceMs } from '../../fixtures/patience.js';
 
 const address = (nodeId: number): string => `127.0.0.${nodeId}`;
 const report = { nodeId: 2, ageMs: 0, inRing: true, hasLease: true, services: 0, missing: [] };
@@ -66,7 +67,7 @@ async function senderOf(t: Test, nodeId: number): Promise<Socket> {
 
 /** Waits for at most 10 s, which is far more than anything here takes. */
 async function until(condition: () => boolean, act: () => void = () => undefined): Promise<void> {
-  for (let i = 0; i < 200 && !condition(); i++) {
+  for (let i = 0; i < patienceMs / 50 && !condition(); i++) {
     act();
     await delay(50);
   }

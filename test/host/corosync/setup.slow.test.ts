@@ -7,8 +7,6 @@ import { newConf, withVersion } from '../../../src/host/corosync/conf.js';
 import { install } from '../../../src/host/corosync/setup.js';
 import { recordedTools } from '../../fixtures/corosync/recorded-tools.js';
 
-t.setTimeout(120_000);
-
 t.test('a slow systemd does not undo a cluster that has formed', async (t) => {
   const directory = t.testdir({});
   const conf = withVersion(newConf('office', [{ name: 'node1', addresses: ['192.0.2.1'] }]), 7);

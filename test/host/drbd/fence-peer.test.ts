@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { packageFile } from '../../../src/host/package-files.js';
+import { patienceMs } from '../../fixtures/patience.js';
 
 /** @param exits those of `holdfast`, call by call */
 function handler(t: Test, resourceState: string, exits: readonly number[]) {
@@ -20,7 +21,11 @@ function handler(t: Test, resourceState: string, exits: readonly number[]) {
   for (const [name, script] of Object.entries(programs))
     writeFileSync(join(directory, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
   const env = { DRBD_RESOURCE: 'r0', HOLDFAST_HANDLER_PATH: `${directory}:/usr/bin:/bin` };
-  const { status } = spawnSync(packageFile('src/package/drbd-fence-peer'), { cwd: directory, env, timeout: 30_000 });
+  const { status } = spawnSync(packageFile('src/package/drbd-fence-peer'), {
+    cwd: directory,
+    env,
+    timeout: patienceMs,
+  });
   return { status, calls: readFileSync(join(directory, 'calls'), 'utf8').trim().split('\n') };
 }
 

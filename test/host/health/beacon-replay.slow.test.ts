@@ -65,7 +65,9 @@ t.test('a beacon that is replayed, forged or sent by a local guest proves nothin
 
   const fresh = await hub.capture(2, 2);
   t.notOk(await hearsDuring(() => one.sendAsGuest(fresh, 1)), 'new ones that do not come through the uplink');
-  t.ok(await hearsDuring(() => hub.send(fresh)), 'the same from the switch');
+  const isHeard = hears();
+  await hub.send(fresh);
+  t.ok(await isHeard, 'the same from the switch');
   hub.run('ip link set port2 master br0');
   t.ok(await hears(), 'none of that makes the real ones look old');
 });

@@ -205,6 +205,7 @@ t.test('many nodes send fewer beacons, and a flood does not reach the agent', ne
   lines.length = 0;
   const startMs = bootMs();
   await hub.send(flood);
+  await until(() => lines.length > 0);
   await sleep(1_000);
   const intervals = 2 + Math.floor((bootMs() - startMs) / 1_000);
   t.ok(lines.length > 0 && lines.length <= 64 * intervals, `${lines.length} lines`);

@@ -14,6 +14,7 @@ import { diskDirectory, until } from '../../fixtures/host/heartbeat-disks.js';
 import { noAnswer } from '../../fixtures/host/storage-host.js';
 import { ProbeProgram, probeProgram } from '../../fixtures/host/storage-programs.js';
 import { needsRoot } from '../../fixtures/needs-root.js';
+import { patienceMs } from '../../fixtures/patience.js';
 
 const clock = createHostClock(loadNative());
 const intervalMs = 50;
@@ -36,7 +37,7 @@ function watchOf(t: Test, options: Pick<StorageWatchOptions, 'socket' | 'root'> 
 
 /** Returns the answers of holdfast-probe to these paths, without its greeting. */
 function ask(...paths: readonly string[]): string[] {
-  const { stdout } = spawnSync(probeProgram, { input: `${paths.join('\n')}\n`, encoding: 'utf8', timeout: 20_000 });
+  const { stdout } = spawnSync(probeProgram, { input: `${paths.join('\n')}\n`, encoding: 'utf8', timeout: patienceMs });
   return stdout.trim().split('\n').slice(1);
 }
 

@@ -2,8 +2,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { z } from 'zod';
-import { until } from '../../../scripts/labs/command.js';
 import { openListFile } from '../../../src/host/store/list-file.js';
+import { eventually } from '../../fixtures/patience.js';
 
 t.test('a list outlasts its agent, and a damaged one counts as empty', async (t) => {
   const path = join(t.testdir(), 'list.json');
@@ -11,7 +11,7 @@ t.test('a list outlasts its agent, and a damaged one counts as empty', async (t)
   const open = () => openListFile(path, z.number(), (text) => void warnings.push(text));
   const list = await open();
   for (const items of [[1], [1, 2], [2, 3]]) list.replace(items);
-  await until('the write', async () => (await open()).items.join() === '2,3', 30_000);
+  await eventually('the write', async () => (await open()).items.join() === '2,3');
   t.same(warnings, []);
   writeFileSync(path, '{"items": [1, "');
   t.same([(await open()).items, warnings.length], [[], 1]);
