@@ -119,6 +119,7 @@ function findCircles(graph) {
 
 const problems = [];
 const graph = new Map();
+const sources = new Map(files.map((file) => [file.replace(/\.tsx?$/, '.js'), file]));
 for (const file of files) {
   const imports = importsOf(file);
   for (const name of imports) {
@@ -128,7 +129,7 @@ for (const file of files) {
   const targets = imports.filter((name) => name.startsWith('.')).map((name) => posix.join(posix.dirname(file), name));
   graph.set(
     file,
-    targets.flatMap((target) => files.filter((each) => each.replace(/\.tsx?$/, '.js') === target)),
+    targets.flatMap((target) => sources.get(target) ?? []),
   );
 }
 for (const circle of findCircles(graph)) {
