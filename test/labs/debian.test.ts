@@ -1,4 +1,4 @@
-/** The options that choose the nodes of a lab with systemd. */
+/** The versions of Debian: the options that choose one for a lab, and what the oldest one's Node.js lacks. */
 
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
@@ -21,4 +21,11 @@ t.test('a wrong version ends the command before it builds anything', async (t) =
     const { status, stdout, stderr } = spawnSync(process.execPath, [program, '--debian', '11'], { encoding: 'utf8' });
     t.same([status, stdout, stderr], [2, '', `${name}: --debian is '11': use 12 or 13\n`]);
   }
+});
+
+t.test("the programs use no method of arrays that Debian 12's Node.js lacks", async (t) => {
+  // The compiler refuses all that is newer than these. Only the browser runs the page's .tsx files.
+  const args = ['-rnE', '--include=*.ts', String.raw`\.(toReversed|toSorted|toSpliced|with)\(`, 'src'];
+  const { status, stdout } = spawnSync('grep', args, { cwd: root, encoding: 'utf8' });
+  t.same([status, stdout], [1, '']);
 });

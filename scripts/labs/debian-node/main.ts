@@ -12,10 +12,30 @@ import { root } from '../command.js';
 import { cachedPackages } from '../images.js';
 
 /** The quick tests of all that touches files, sockets, child processes or the addon. */
-const folders = /^(agent|api|cli|control|daemon|host|incidents|notify|proxmox|resets|status|wire)\/|^labs\/lab-/;
+const folders = /^(agent|api|cli|control|daemon|host|incidents|notify|proxmox|resets|status|wire)\//;
+/** The slow ones that use a part of Node which no quick test does. */
+const slowTests = [
+  'api/openapi',
+  'api/status-server',
+  'cli/configuration/apply',
+  'cli/configuration/export',
+  'cli/report/report',
+  'cli/secrets',
+  'host/drivers/libvirt/state',
+  'host/drivers/libvirt/vm-driver',
+  'host/drivers/systemd/unit-driver',
+  'host/fence-devices/libvirt',
+  'host/fence-devices/proxmox-ve',
+  'host/health/guest-networks',
+  'host/storage/lvm',
+  'host/watchdog/validation-agent',
+  'labs/lab-shutdown',
+  'resets/notes',
+];
 
 const usual = readdirSync(join(root, 'dist/test'), { recursive: true, encoding: 'utf8' })
   .filter((file) => folders.test(file) && /(?<!\.slow)\.test\.js$/.test(file))
+  .concat(slowTests.map((name) => `${name}.slow.test.js`))
   .map((file) => join('dist/test', file))
   .sort();
 const suite = /^VERSION_CODENAME=(\w+)/m.exec(readFileSync('/etc/os-release', 'utf8'))?.[1];

@@ -1,4 +1,4 @@
-/** Messages that agents encrypt themselves. test/cli/secrets.test.ts has whole clusters. */
+/** Messages that agents encrypt themselves. test/cli/secrets.slow.test.ts has whole clusters. */
 
 import t from 'tap';
 import type { Message } from '../../../src/core/protocol/messages.js';

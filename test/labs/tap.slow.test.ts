@@ -49,6 +49,23 @@ t.test('each way to fail counts, and the other processes still run', async (t) =
   for (const text of ['one is two', 'it is broken', 'empty.mjs has no test']) t.match(stdout, text);
 });
 
+t.test('an uncaught error fails the test that is running, which still cleans up', async (t) => {
+  const failing = (name: string, fault: string) => `t.test('${name}', (t) => {
+    t.teardown(() => console.log('# cleaned up after the ${name}'));
+    setTimeout(() => { ${fault}(new Error('a stray ${name}')); });
+    setTimeout(() => t.passing() && t.end(), 1_000);
+  });`;
+  const thrown = failing('exception', 'throw');
+  const rejected = failing('rejection', 'Promise.reject');
+  const { status, stdout, passed } = run(t, { core: { thrown, rejected, passing } });
+  t.strictSame([status, passed], [1, []]);
+  for (const name of ['exception', 'rejection']) {
+    t.match(stdout, new RegExp(`^ +not ok \\d+ - ${name} `, 'm'));
+    t.match(stdout, `cleaned up after the ${name}`);
+  }
+  t.match(stdout, /^ +ok \d+ - a # time/m, 'the next file still runs');
+});
+
 t.test('a process that says nothing fails', async (t) => {
   t.match(run(t, { labs: { silent: 'process.reallyExit(0);' } }), { status: 1, stdout: /^not ok .*without a test/m });
 });
