@@ -4,14 +4,13 @@ import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import t from 'tap';
 import { runHoldfast } from '../../fixtures/agent/run-holdfast.js';
 import { exampleCluster, oddGuest } from '../../fixtures/help.js';
+import { holdfastProgram } from '../../fixtures/host/node-program.js';
 
 const cluster = await exampleCluster(t);
-const program = fileURLToPath(new URL('../../../src/cli/holdfast.js', import.meta.url));
 cluster.write('script.bash', (await runHoldfast(['completion'])).stdout);
 cluster.write('cluster.toml', '');
 cluster.write('pve.txt', '');
@@ -21,7 +20,7 @@ mkdirSync(cluster.path('pve-copy'));
 async function afterTyping(keys: string, socket = cluster.path('socket')): Promise<string[]> {
   const env = { PATH: process.env.PATH, HOLDFAST_SOCKET: socket, INPUTRC: '/dev/null', HISTFILE: '', TERM: 'dumb' };
   const shell = promisify(execFile)('bash', ['--norc', '-i'], { cwd: cluster.directory, env });
-  const preparation = `holdfast() { '${process.execPath}' '${program}' "$@"; }; . ./script.bash`;
+  const preparation = `holdfast() { '${process.execPath}' '${holdfastProgram}' "$@"; }; . ./script.bash`;
   // Ctrl-A goes to the beginning of the line, so that the line is printed and not run.
   shell.child.stdin?.end(`${preparation}\nholdfast ${keys}\x01printf '%s\\n' \n`);
   return (await cluster.whileTimePasses(shell)).stdout.split('\n').slice(1, -1);

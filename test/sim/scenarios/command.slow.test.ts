@@ -5,9 +5,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
 import { runHoldfast } from '../../fixtures/agent/run-holdfast.js';
-import { startProgram } from '../../fixtures/host/node-program.js';
+import { holdfastProgram, startProgram } from '../../fixtures/host/node-program.js';
 
-const holdfast = fileURLToPath(new URL('../../../src/cli/holdfast.js', import.meta.url));
 const scenarios = fileURLToPath(new URL('../../../scripts/labs/scenarios.js', import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), 'scenario-command-'));
 process.chdir(directory);
@@ -90,11 +89,15 @@ t.test('interrupted random runs do not count as a success', async (t) => {
   const interrupt = (child: ChildProcess): void => {
     child.stderr?.once('data', () => child.kill('SIGINT'));
   };
-  const { exitCode, stdout } = await run(holdfast, ['simulate', '--fuzz', '--seeds', '1-300000', '--json'], interrupt);
+  const { exitCode, stdout } = await run(
+    holdfastProgram,
+    ['simulate', '--fuzz', '--seeds', '1-300000', '--json'],
+    interrupt,
+  );
   t.equal(exitCode, 130);
   const { seeds, ...rest } = JSON.parse(stdout);
   t.match(rest, { from: 1, to: 300_000, interrupted: true, violations: [] });
   t.ok(seeds > 0 && seeds < 300_000, `${seeds} seeds`);
-  const inWords = await run(holdfast, ['simulate', '--fuzz', '--seeds', '1-300000', '--jobs', '2'], interrupt);
+  const inWords = await run(holdfastProgram, ['simulate', '--fuzz', '--seeds', '1-300000', '--jobs', '2'], interrupt);
   t.match(inWords, { exitCode: 130, stdout: /^interrupted after \d+ of 300000 seeds, no violation\n/ });
 });
