@@ -2,6 +2,7 @@
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { limitInlining } from '../../../src/cli/simulate/jit.js';
 import type { FuzzPlan } from '../../../src/sim/fuzz/plan.js';
 import { formatPlan } from '../../../src/sim/fuzz/plan-file.js';
 import { shrink } from '../../../src/sim/fuzz/shrink.js';
@@ -51,7 +52,8 @@ const chosen = named.filter((mutant) => {
   if (misfit !== null) printVerdict(mutant, false, `${misfit}: update its row in test/mutants`);
   return misfit === null;
 });
-const build = await buildSimulator(chosen);
+limitInlining();
+const build = await buildSimulator(chosen, options.hunt === true);
 
 function printVerdict({ name, flaw }: Mutant, isFound: boolean, text: string): void {
   console.log(isFound ? `ok     ${name}: ${text}` : `FAILED ${name}: ${text}\n       ${flaw}`);

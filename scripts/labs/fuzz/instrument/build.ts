@@ -25,8 +25,11 @@ export interface Build {
 /** A rare branch of the checker is a promise that was nearly broken, so it guides the search too. */
 const countedFolders = ['src/core', 'src/sim/invariants'];
 
-/** A run names the bugs that it switches on by their index in `bugs`. */
-export async function buildSimulator(bugs: readonly Omit<Bug, 'flaw'>[] = []): Promise<Build> {
+/**
+ * A run names the bugs that it switches on by their index in `bugs`.
+ * @param isCounted false if no search needs the counters, which slow every run down
+ */
+export async function buildSimulator(bugs: readonly Omit<Bug, 'flaw'>[] = [], isCounted = true): Promise<Build> {
   const changes = bugs.flatMap((each, bug) => changesOf(each).map((change): SwitchedChange => ({ ...change, bug })));
   const read = (path: string): string => {
     const text = readFileSync(join(root, path), 'utf8');
@@ -37,7 +40,7 @@ export async function buildSimulator(bugs: readonly Omit<Bug, 'flaw'>[] = []): P
   for (const path of texts.keys()) texts.set(path, read(path));
   const files: CountedFile[] = [];
   let counters = 0;
-  for (const path of countedFolders.flatMap(filesIn)) {
+  for (const path of isCounted ? countedFolders.flatMap(filesIn) : []) {
     const { text, ...counted } = withCounters(texts.get(path) ?? read(path), counters);
     texts.set(path, text);
     files.push({ path, first: counters, ...counted });
