@@ -70,10 +70,11 @@ export class Clients {
       `drbdadm primary web
       dd if=/dev/zero of=${vmDisk} bs=1M count=8 oflag=direct status=none
       echo ${(await bootSector()).toString('base64')} | base64 --decode | dd of=${vmDisk} conv=fsync status=none
-      virsh define /dev/stdin <<'END'\n${xml}END
-      holdfast add vm:web`,
+      virsh define /dev/stdin <<'END'\n${xml}END`,
     );
-    if (this.#names.includes('stack')) await lab.shell(1, 'holdfast add unit:writer.service --stack db');
+    // The VM comes last: while it starts, its node can be too busy to take part in a change.
+    if (this.#names.includes('stack')) await lab.shell(1, 'holdfast add unit:writer.service --stack db --wait');
+    await lab.shell(1, 'holdfast add vm:web');
     await this.untilWriting(servers);
   }
 
