@@ -1,9 +1,12 @@
 /** The host that runs the guests: its programs, its clock, and directories that belong to one process at a time. */
 
 import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { closeSync, mkdtempSync, openSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
+import type { Writable } from 'node:stream';
+import { finished } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from './command.js';
 import { whenIdle } from './process-tree.js';
@@ -18,15 +21,12 @@ export function monotonicMs(): number {
 /** Longer than apt waits for a lock or for its mirror. */
 const usualIdleMs = 900_000;
 /**
- * Runs its arguments, and ends its process group when descriptor 3 is closed: with SIGTERM, and 5 s later with SIGKILL.
- * That works from the first instant. timeout(1) forgets its child if a signal comes just after the fork.
+ * Becomes its arguments, beside a guard that waits for a line on descriptor 3. If that is closed instead, the guard ends the
+ * process group: with SIGTERM, and 5 s later with SIGKILL. That works from the first instant, whereas timeout(1) forgets its
+ * child if a signal comes just after the fork.
  */
-const guarded = `(trap '' TERM; read -r _ <&3; kill -TERM 0; sleep 5; kill -KILL 0) >/dev/null 2>&1 &
-guard=$!
-"$@" 3<&-
-code=$?
-{ kill -KILL $guard; wait $guard; } 2>/dev/null
-exit $code`;
+const guarded = `( (trap '' TERM; read -r _ <&3 || { kill -TERM 0; sleep 5; kill -KILL 0; }) >/dev/null 2>&1 & )
+exec "$@" 3<&-`;
 const env = { ...process.env, LC_ALL: 'C', DEBIAN_FRONTEND: 'noninteractive' };
 
 /** Thrown where this host cannot run guests, which does not mean that a test has failed. */
@@ -44,7 +44,7 @@ export async function unfitIfFailed<T>(work: Promise<T>): Promise<T> {
 interface RunOptions {
   /** Default: the program may take as long as it keeps working, as a build on a busy host needs to. */
   readonly limitMs?: number;
-  /** How long it may use no CPU time at all, if it has no `limitMs`. */
+  /** Without `limitMs`, it is ended when it has used no CPU time between two looks that are this far apart. */
   readonly idleMs?: number;
   readonly cwd?: string;
   /** The name of the program in errors. Default: the program with its first argument. */
@@ -67,10 +67,11 @@ export function run(
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
     });
+    const guard = (child.stdio[3] as Writable).on('error', () => undefined);
     let whyEnded: string | null = null;
     const end = (why: string): void => {
       whyEnded = why;
-      child.stdio[3]?.destroy();
+      guard.destroy();
     };
     const timer =
       limitMs === undefined
@@ -84,6 +85,9 @@ export function run(
     child.stderr?.setEncoding('utf8').on('data', (text: string) => {
       err += text;
     });
+    // A child that still holds the output is still guarded. One that has closed it is meant to stay.
+    const hasEnded = [once(child, 'exit'), ...[child.stdout, child.stderr].map((stream) => stream && finished(stream))];
+    void Promise.allSettled(hasEnded).then(() => guard.end('\n'));
     child.on('error', ({ message }) => reject(new Error(`${name} cannot be run: ${message}`)));
     child.on('close', (code, signal) => {
       clearTimeout(timer);

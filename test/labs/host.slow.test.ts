@@ -13,6 +13,7 @@ import { eventually } from '../fixtures/patience.js';
 t.test('it returns the output, or the last complaint', async (t) => {
   t.equal(await run('printf', ['%s|', 'a b', '$HOME', '']), 'a b|$HOME||');
   await t.rejects(run('sh', ['-c', 'echo first >&2; echo last >&2; exit 3']), { message: 'sh -c failed: last' });
+  await t.rejects(run('sh', ['-c', 'echo why >&2; kill -ABRT $$']), { message: 'sh -c failed: why' });
   await t.rejects(run('false'), { message: 'false failed: it ended with 1' });
 });
 
@@ -25,6 +26,13 @@ t.test('a build runs for as long as any of its processes works', async (t) => {
 
 t.test('a limit ends a program although it works', async (t) => {
   await t.rejects(run('sh', ['-c', 'while :; do :; done'], { limitMs: 100 }), { message: /took more than 0.1 s$/ });
+});
+
+t.test('the limit also holds for a child that keeps the output open, but a daemon stays', async (t) => {
+  await t.rejects(run('sh', ['-c', 'sleep 600 & exit 1'], { limitMs: 100 }), { message: /took more than 0.1 s$/ });
+  const pid = Number(await run('sh', ['-c', 'sleep 600 >/dev/null 2>&1 & echo $!']));
+  t.ok(isAlive(pid));
+  process.kill(pid);
 });
 
 t.test('a child that ignores SIGTERM does not outlive a lab that is killed', async (t) => {
