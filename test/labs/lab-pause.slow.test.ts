@@ -2,10 +2,10 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
+import { until } from '../../scripts/labs/command.js';
 import type { Incident } from '../../src/incidents/story.js';
 import { labFor } from '../fixtures/labs/lab-cluster.js';
 import { needsRoot } from '../fixtures/needs-root.js';
-import { eventually } from '../fixtures/patience.js';
 
 t.test('the double run is reported on all nodes, and explains the reset', { ...needsRoot }, async (t) => {
   const lab = labFor(t, { NOAGENT: '', PAUSABLE: '1', TOKEN: '3000', BOUND: '30000' });
@@ -19,21 +19,21 @@ t.test('the double run is reported on all nodes, and explains the reset', { ...n
     ).test(await cli(1, 'status'));
   await lab.up();
   await cli(1, 'add', 'ocf:db', '--agent', 'Dummy', '--node', 'node3');
-  await eventually('ocf:db on node3', runsOn('3'));
+  await until('ocf:db on node3', runsOn('3'), 60_000);
   t.match((await lab.try('node-resume', 3)).err, /is not paused/);
 
   await lab.run('node-pause', 3);
   t.match(await lab.run('status'), /^node3 +paused$/m);
-  await eventually('the failover', runsOn('[12]'));
+  await until('the failover', runsOn('[12]'), 120_000);
   await sleep(3_000);
   await lab.run('node-resume', 3);
-  await eventually('the reset of node3', () => lab.pidOf(3) === null);
+  await until('the reset of node3', () => lab.pidOf(3) === null, 60_000);
   t.match(await lab.run('log', 3, 'emulator', '-n', 10), /declared fenced/, 'its clocks have hidden the pause');
 
   await lab.boot(3);
   await lab.untilWhole();
   const isDoubleRun = ({ title }: Incident): boolean => title.includes('may have run twice');
-  await eventually('the incident on node3', async () => (await incidents(3)).some(isDoubleRun));
+  await until('the incident on node3', async () => (await incidents(3)).some(isDoubleRun), 90_000);
   t.match((await incidents(1)).filter(isDoubleRun), [{ node: 'node3', resources: ['ocf:db'], kind: 'failure' }]);
   t.notMatch(await cli(3, 'incidents'), /without a trace/);
   t.match(JSON.parse(await cli(3, '--json', 'why')).resets[0], { cause: 'self-fenced', hasOutlivedFencing: true });

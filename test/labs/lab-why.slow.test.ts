@@ -3,6 +3,7 @@
 import { mkdirSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import { type Lab, machines } from '../../scripts/labs/cluster/lab.js';
+import { until } from '../../scripts/labs/command.js';
 import type { ResetReport, ResetsReport } from '../../src/resets/report.js';
 import { labFor } from '../fixtures/labs/lab-cluster.js';
 import { needsRoot } from '../fixtures/needs-root.js';
@@ -13,9 +14,9 @@ async function resets(lab: Lab, node: number): Promise<readonly ResetReport[]> {
   return code === 0 ? (JSON.parse(out) as ResetsReport).resets : [];
 }
 
-async function untilOff(lab: Lab, node: number, _limitMs: number): Promise<void> {
+async function untilOff(lab: Lab, node: number, limitMs: number): Promise<void> {
   const isOff = async () => (await lab.run('status')).split('\n').some((line) => line.startsWith(`node${node}  off`));
-  await eventually(`node${node} to be reset`, isOff);
+  await until(`node${node} to be reset`, isOff, limitMs);
 }
 
 /** Returns a lab in which each node runs a service, so that each has an armed watchdog. */
