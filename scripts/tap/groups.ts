@@ -60,6 +60,7 @@ const ownProcess = [
   'page/live',
   'resets',
   'sim/membership/next-version',
+  'sim/membership/upgrades',
   'sim/scenarios/command',
   'sim/scenarios/files',
   'status/protection',
