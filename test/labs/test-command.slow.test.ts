@@ -63,13 +63,7 @@ t.test('it counts what passed and failed, and says what was skipped', async (t) 
     return [code, lines.slice(-2)];
   };
   t.same(await outcome({}, '--all'), [0, ['ok     one', '5 passed, 0 failed']]);
-  t.match(await outcome({}), [
-    0,
-    [
-      /^left out: 0 slow suites, Debian's Node.js, the planted bugs, the sanitizers and the QEMU guests/,
-      '4 passed, 0 failed',
-    ],
-  ]);
+  t.match(await outcome({}), [0, [/^left out: 0 slow suites, the planted bugs and the stages/, '4 passed, 0 failed']]);
   t.match(await outcome({}, '--all', 'a'), [2, [/give names, or one of --all/]]);
   t.same(await outcome({}, 'a'), [0, [total, '4 passed, 0 failed']]);
   const skip = `console.log('watchdog-lab: no guests here'); process.exit(77);`;
@@ -113,6 +107,10 @@ t.test('CI runs a slow stage until it has passed on the files that it covers', a
   write(guests, `${noting('qemu')} process.exitCode = 77;`);
   t.same(await ran('--stages'), [0, 'qemu --short'], 'a failure is not recorded');
   t.same(await ran('--stages'), [0, 'qemu --short'], 'nor is a host that can run no guests');
+  write(guests, `${noting('qemu')} require('node:fs').writeFileSync('watchdog/new.ts', 'edited');`);
+  write(sanitizers, `${noting('sanitizers')} process.exitCode = 1;`);
+  t.same(await ran('--all'), [1, 'mutants', 'sanitizers', 'qemu --short']);
+  t.same(await ran('--stages'), [1, 'sanitizers', 'qemu --short'], 'a failure or an edit meanwhile makes a stage due');
   rmSync(join(dir, 'watchdog'), { recursive: true });
   t.same(await ran('--stages'), [1], 'a folder that was renamed does not drop out silently');
 });
