@@ -8,7 +8,8 @@ import { root } from '../command.js';
 import { Cluster } from '../runner/cluster.js';
 
 const script = join(root, 'scripts', 'lab');
-const commandMs = 90_000;
+/** The longest usual command validates a fence device, which takes an idle host 80 s. */
+const commandMs = 300_000;
 
 /** The numbers of the nodes in a cluster of the usual size. Node 1 is called node1. */
 export const machines = [1, 2, 3] as const;
