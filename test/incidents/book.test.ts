@@ -5,6 +5,7 @@ import { root } from '../../scripts/labs/command.js';
 import { IncidentFile } from '../../src/host/store/incident-file.js';
 import { IncidentBook } from '../../src/incidents/book.js';
 import { type IncidentRecord, merge, textOf } from '../../src/incidents/record.js';
+import { startCpuTimer } from '../fixtures/cpu-time.js';
 
 const dayMs = 86_400_000;
 const nowMs = 400 * dayMs;
@@ -108,13 +109,13 @@ t.test('the failover of ten thousand resources costs little', async (t) => {
       ...{ text: '', state, nameOf: (nodeId: number | null) => `node${nodeId}` },
     });
   command(1, { type: 'node-state', nodeId: 1, state: 'unknown' });
-  const startMs = performance.now();
+  const cpuMs = startCpuTimer();
   for (let i = 0; i < 10_000; i++) {
     const memo = { failedStarts: 0 };
     command(2 + 2 * i, { type: 'service-state', sid: `vm:${i}`, state: 'fence', nodeId: 1, memo, reason: '' });
     command(3 + 2 * i, { type: 'service-running', sid: `vm:${i}` });
   }
-  const tookMs = performance.now() - startMs;
+  const tookMs = cpuMs();
   // It takes 0.1 s on an idle host. The agent has a heartbeat to send every second.
   t.ok(tookMs < 3_000, `${Math.round(tookMs)} ms`);
   t.match(book.tell(0), [{ outcome: /^400 resources were running again.*; further resources were affected/ }]);

@@ -4,6 +4,7 @@ import type { Command } from '../../../src/core/state/cluster-state.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { ManagerWorld } from '../../fixtures/core/manager-world.js';
 import { apart, prefer, together } from '../../fixtures/core/placement-world.js';
+import { startCpuTimer } from '../../fixtures/cpu-time.js';
 
 const rule = (added: ReturnType<typeof apart> | ReturnType<typeof prefer>): Command => ({
   type: 'rule-set',
@@ -75,9 +76,9 @@ t.test('resources that belong together move together', async (t) => {
 
 t.test('the plan for a large cluster does not delay heartbeats', async (t) => {
   const world = returned(vms(1_500));
-  const startMs = performance.now();
+  const cpuMs = startCpuTimer();
   const { moves } = planSpread(world.input(), true);
   t.equal(moves.length, 100);
   // A heartbeat is sent each second, and a lease lasts for several. It takes a tenth of this on an idle host.
-  t.ok(performance.now() - startMs < 3_000);
+  t.ok(cpuMs() < 3_000);
 });

@@ -139,7 +139,7 @@ t.test('another host that hangs or is down does not block the power-off', async 
   const { hosts, ask } = await scanned(t, a, b);
   hosts.setState(b, uuid, 'shut off');
   hosts.write(b, 'before-dominfo', 'sleep 60');
-  t.strictSame(await ask('off', {}, 8_000), { power: 'off', host: a });
+  t.strictSame(await ask('off'), { power: 'off', host: a });
   hosts.write(b, 'down');
   t.strictSame(
     [await ask('status'), await ask('on')],

@@ -125,7 +125,7 @@ t.test('hung storage blocks nothing, and its recovery is seen at once', needsFus
   const { answeredMs } = first.of(sick) ?? {};
   t.ok(await first.answers(well));
   first.watch.watch([well]);
-  await sleep(4 * intervalMs);
+  t.ok(await until(() => first.of(sick) === undefined));
   first.watch.watch([sick, well]);
   t.ok(await until(() => first.of(sick) !== undefined));
   t.ok(await first.answers(well));

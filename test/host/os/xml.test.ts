@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import { parseAgentXml, parseXml, XmlError } from '../../../src/host/os/xml.js';
+import { startCpuTimer } from '../../fixtures/cpu-time.js';
 import fc from '../../fixtures/seeded-fast-check.js';
 
 t.test('text and attributes are decoded', async (t) => {
@@ -70,7 +71,7 @@ t.test('any text gives an element or an XmlError, in linear time', async (t) => 
     { numRuns: 3000 },
   );
   const hostile = ['<a x="1"', '<a   ', '<!--', '<a x', 'x="1" ', ' ', '<?', '<![CDATA[', '"', "<a x='"];
-  const startMs = performance.now();
+  const cpuMs = startCpuTimer();
   for (const text of hostile) {
     for (const prefix of ['', '<a', '<a x']) {
       const source = prefix + text.repeat(Math.ceil((256 * 1024) / text.length));
@@ -78,5 +79,5 @@ t.test('any text gives an element or an XmlError, in linear time', async (t) => 
     }
   }
   // Linear time is some milliseconds each. Quadratic time would be minutes.
-  t.ok(performance.now() - startMs < 5000);
+  t.ok(cpuMs() < 5000);
 });
