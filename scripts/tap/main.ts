@@ -23,9 +23,9 @@ const jobs = { computing: 2, waiting: 4 };
 
 const files = [...new Set(process.argv.slice(2))];
 const names = [...new Set(files.map((file) => groupOf(file) ?? file))];
-/** The slow files and the whole folders start first, so that none of them runs alone at the end. */
-const isLong = (name: string): boolean => name.includes('.slow.') || name.endsWith('/');
-const ordered = [...names.filter(isLong), ...names.filter((each) => !isLong(each))];
+/** The slow suites start first, and then the whole folders, so that none of them runs alone at the end. */
+const rankOf = (name: string): number => (name.includes('.slow.') ? 0 : name.endsWith('/') ? 1 : 2);
+const ordered = names.sort((a, b) => rankOf(a) - rankOf(b));
 
 async function runSuite(name: string): Promise<void> {
   const members = files.filter((file) => groupOf(file) === name);
