@@ -1,4 +1,4 @@
-/** Tells a program that hangs from one that is slow, by the CPU time of all its processes. */
+/** The CPU time of a program with all its processes. It tells one that hangs from one that is slow. */
 
 import { readdirSync, readFileSync } from 'node:fs';
 
@@ -29,12 +29,19 @@ function ticksOfTree(root: number, all: readonly Process[]): number {
   return children.reduce((sum, { pid }) => sum + ticksOfTree(pid, all), own);
 }
 
+const tickMs = 10;
+
+/** Returns the CPU time of a process and all its descendants, living or ended. */
+export function cpuMsOfTree(pid: number): number {
+  return ticksOfTree(pid, allProcesses()) * tickMs;
+}
+
 /** Calls `act` when a process and its descendants have used no CPU time for `idleMs`. Clear the timer to stop that. */
 export function whenIdle(pid: number, idleMs: number, act: () => void): NodeJS.Timeout {
-  let before: number | null = null;
+  let beforeMs: number | null = null;
   return setInterval(() => {
-    const ticks = ticksOfTree(pid, allProcesses());
-    if (ticks === before) act();
-    before = ticks;
+    const cpuMs = cpuMsOfTree(pid);
+    if (cpuMs === beforeMs) act();
+    beforeMs = cpuMs;
   }, idleMs);
 }

@@ -5,7 +5,7 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,8 +16,9 @@ import { WorkerPool, workerLimits } from '../../../src/daemon/worker/pool.js';
 import { openWorkerProgram } from '../../../src/daemon/worker/program.js';
 import { reportsOf } from '../../../src/sim/world/reports.js';
 import { newDriver, populatedWorld } from '../bench-adding.js';
-import { cpuS, sidOf } from '../benchmarks.js';
+import { sidOf } from '../benchmarks.js';
 import { root } from '../command.js';
+import { cpuMsOfTree } from '../process-tree.js';
 import { type Call, callsFor, documentOf, rulesFor } from './calls.js';
 
 export interface Cost {
@@ -83,25 +84,6 @@ function writeInputs(): Readonly<Record<string, string>> {
   return { FILE: file, DIRECTORY: pve };
 }
 
-const tickMs = 10;
-
-/** The CPU time of this process, and of its living and ended children. */
-function totalMs(): number {
-  let ticks = 0;
-  for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
-    let fields: number[];
-    try {
-      fields = (readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ').at(-1) ?? '').split(' ').map(Number);
-    } catch {
-      continue;
-    }
-    const [own = 0, system = 0, children = 0, childrenSystem = 0] = fields.slice(11);
-    if (fields[1] === process.pid) ticks += own + system;
-    else if (Number(pid) === process.pid) ticks += children + childrenSystem;
-  }
-  return ticks * tickMs + 1_000 * cpuS();
-}
-
 const threadMs = (): number => Number.parseInt(readFileSync('/proc/thread-self/schedstat', 'latin1'), 10) / 1e6;
 
 async function make(
@@ -127,7 +109,7 @@ async function make(
 
 async function measure(call: Call): Promise<Cost> {
   const body = call.request?.body && Buffer.from(JSON.stringify(call.request.body));
-  const beforeMs = totalMs();
+  const beforeMs = cpuMsOfTree(process.pid);
   let [lastMs, turnMs] = [threadMs(), 0];
   const look = (): void => {
     const nowMs = threadMs();
@@ -137,7 +119,7 @@ async function measure(call: Call): Promise<Cost> {
   const status = await make(call, call.isOnEmpty ? empty : full, body);
   clearInterval(meter);
   look();
-  return { name: call.name, status, cpuMs: Math.round(totalMs() - beforeMs), turnMs: Math.round(turnMs) };
+  return { name: call.name, status, cpuMs: cpuMsOfTree(process.pid) - beforeMs, turnMs: Math.round(turnMs) };
 }
 
 /** It grows with the size, or a first call at one size would be compared with a second one at another. */
