@@ -22,7 +22,7 @@ function worldWithLosses(): ManagerWorld {
 /** All members report that they have granted the node nothing for this long. */
 function reportSilence(world: ManagerWorld, nodeId: number, silenceMs: number): void {
   const reports = [1, 2, 3].map((fromId) => ({ fromId, silenceMs }));
-  Object.assign(world, { silences: new Map([...world.silences, [nodeId, reports]]) });
+  Object.assign(world, { silences: new Map(world.silences).set(nodeId, reports) });
 }
 
 const types = (commands: readonly Command[]): string[] =>
