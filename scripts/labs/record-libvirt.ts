@@ -1,6 +1,6 @@
 /**
  * `npm run record:libvirt`: records what Debian's libvirt makes of unusual definitions. Its test driver has the same XML
- * parser and printer as the one for QEMU, and needs no daemon. test/host/drivers/libvirt/domain.test.ts replays that.
+ * parser and printer as the one for QEMU, and needs no daemon. test/host/drivers/libvirt/domain.slow.test.ts replays that.
  */
 
 import { rmSync, writeFileSync } from 'node:fs';
