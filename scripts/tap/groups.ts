@@ -78,6 +78,11 @@ export function mostlyWaits(suite: string): boolean {
   return realTime.test(suite) || /^dist\/test\/(cli|page)\/.*\.slow\./.test(suite);
 }
 
+/** The quick tests that compute load much the same code. So they share two processes of about equal cost. */
+function quickGroupOf(folder: string): string {
+  return /\/(core|sim)\/$/.test(folder) ? 'dist/test/{core,sim}/' : 'dist/test/*/';
+}
+
 /** Returns the name of the process in which together.ts loads a compiled file; null if Node runs the file directly. */
 export function groupOf(file: string): string | null {
   // One process would wait too long for all the tests of host/.
@@ -85,7 +90,7 @@ export function groupOf(file: string): string | null {
   if (folder === undefined) return null;
   const isSlow = file.includes('.slow.');
   if (needsOwnProcess(file) || (isSlow && mostlyWaits(file))) return realTime.test(file) ? null : file;
-  if (!isSlow) return folder;
+  if (!isSlow) return mostlyWaits(file) ? folder : quickGroupOf(folder);
   // The slow simulations are too many for one process.
   return `${folder === 'dist/test/sim/' ? `${dirname(file)}/` : folder}*.slow.test.js`;
 }

@@ -23,8 +23,8 @@ const jobs = { computing: 2, waiting: 4 };
 
 const files = [...new Set(process.argv.slice(2))];
 const names = [...new Set(files.map((file) => groupOf(file) ?? file))];
-/** The slow suites start first, and then the whole folders, so that none of them runs alone at the end. */
-const rankOf = (name: string): number => (name.includes('.slow.') ? 0 : name.endsWith('/') ? 1 : 2);
+/** The slow suites start first, and then the whole folders and the demo, so that none of them runs alone at the end. */
+const rankOf = (name: string): number => (name.includes('.slow.') ? 0 : /\/(demo\.test\.js)?$/.test(name) ? 1 : 2);
 const ordered = names.sort((a, b) => rankOf(a) - rankOf(b));
 
 async function runSuite(name: string): Promise<void> {
