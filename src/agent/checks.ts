@@ -27,6 +27,7 @@ import {
   type ResourceDriver,
   runsTwice,
 } from '../ports/resource-driver.js';
+import type { ClaimRecorder } from './claims.js';
 import { isRecorder, nextRecord, sharingFindings } from './data/record.js';
 import type { AgentDrbd } from './drbd/drbd.js';
 
@@ -73,13 +74,16 @@ export class Checks {
   #ownRefusals: readonly MigrationRefusal[] = [];
   readonly #request: (command: Command) => Promise<unknown>;
   readonly #drbd: AgentDrbd | undefined;
+  readonly #claims: ClaimRecorder | undefined;
 
   /** @param request submits a command to the log */
   constructor(
     drivers: ReadonlyMap<string, ResourceDriver>,
     request: (command: Command) => Promise<unknown> = async () => undefined,
     drbd?: AgentDrbd,
+    claims?: ClaimRecorder,
   ) {
+    this.#claims = claims;
     this.#drbd = drbd;
     this.#drivers = drivers;
     this.#request = request;
@@ -122,6 +126,7 @@ export class Checks {
     this.#check({ ...service, place: this.#placeOf(service) })
       .then(({ located }) => {
         if (located !== null) this.#record(service, located, site);
+        this.#claims?.noteCheck(service, located, site);
       })
       // The check is inconclusive for now, so the last result stands.
       .catch(() => undefined)

@@ -10,11 +10,12 @@ import type { LocalNode, NodeEvent } from '../core/node/local-node.js';
 import { runsNothing } from '../core/node/shutdown/shutdown.js';
 import { effectiveMsOf, longestLeaseMs } from '../core/node/times.js';
 import type { Effect } from '../core/protocol/effects.js';
-import type { DataSite } from '../core/state/data-evidence.js';
+import type { DataRefusal, DataSite } from '../core/state/data-evidence.js';
 import type { MoveWatch, OperationResult, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
 import type { Watchdog } from '../ports/watchdog.js';
+import type { ClaimRecorder } from './claims.js';
 import type { Arrivals } from './data/arrivals.js';
-import { startOnOwnData } from './data/starts.js';
+import { refuseStart, startOnOwnData } from './data/starts.js';
 import type { AgentDrbd } from './drbd/drbd.js';
 
 // ---- resources ----
@@ -32,6 +33,7 @@ export interface Circumstances {
     | { readonly targetName: string; readonly watch: MoveWatch; readonly arrivals: Pick<Arrivals, 'migrate'> }
     | undefined;
   readonly drbd?: AgentDrbd | undefined;
+  readonly claims?: ClaimRecorder | undefined;
 }
 
 /**
@@ -80,9 +82,16 @@ function drive(
   driver: ResourceDriver,
   { operation, timeoutMs, service }: Effect & { type: 'operate' },
   resource: ResourceDefinition,
-  { site, move }: Circumstances,
+  { site, move, claims }: Circumstances,
 ): Promise<OperationResult> {
-  if (operation === 'start') return startOnOwnData(driver, resource, site, timeoutMs ?? undefined);
+  if (operation === 'start') {
+    const start = (refusal: DataRefusal | null = null): Promise<OperationResult> =>
+      refusal === null
+        ? startOnOwnData(driver, resource, site, timeoutMs ?? undefined)
+        : refuseStart(driver, resource, refusal);
+    const refusal = claims?.refusalOfStart(service.sid, site);
+    return refusal instanceof Promise ? refusal.then(start) : start(refusal);
+  }
   if (operation !== 'migrate') return driver.run(operation, resource, timeoutMs ?? undefined);
   const migrate = driver.migrate?.bind(driver);
   if (migrate === undefined || move === undefined)

@@ -5,6 +5,7 @@ import { isIdleWitness } from '../core/node/members.js';
 import { nodeName } from '../core/state/electorate.js';
 import type { Clock } from '../ports/clock.js';
 import { Checks } from './checks.js';
+import { ClaimRecorder } from './claims.js';
 import { Arrivals } from './data/arrivals.js';
 import { Definitions } from './definitions.js';
 import { AgentDrbd } from './drbd/drbd.js';
@@ -20,6 +21,7 @@ type Occasion = 'periodic' | 'afterHealthChange' | 'afterProxmoxChange' | 'after
 export class HostMonitors {
   readonly drbd: AgentDrbd | undefined;
   readonly checks: Checks;
+  readonly claims: ClaimRecorder;
   readonly definitions: Definitions;
   readonly supplies: HealthWatch;
   readonly arrivals: Arrivals;
@@ -34,7 +36,8 @@ export class HostMonitors {
     this.#loop = loop;
     this.#clock = clock;
     this.drbd = drbd && new AgentDrbd(node, { ...ports, drbd }, request);
-    this.checks = new Checks(drivers, request, this.drbd);
+    this.claims = new ClaimRecorder({ drivers, request, state: () => node.log.committed });
+    this.checks = new Checks(drivers, request, this.drbd, this.claims);
     this.definitions = new Definitions({
       node,
       drivers,

@@ -34,12 +34,12 @@ export class Operations {
   operate(effect: Effect & { type: 'operate' }): void {
     const { operationId, operation, service } = effect;
     const { node, report, dispatch, noteBug } = this.#loop;
-    const { definitions, supplies, checks, drbd } = this.#monitors;
+    const { definitions, supplies, checks, drbd, claims } = this.#monitors;
     const resource = definitions.resourceOf(service);
     const site = siteOf(node.log.committed, node.cluster?.selfId ?? 0);
     const move = operation === 'migrate' ? this.#beginMove(effect) : undefined;
     // The promise settles after the other effects of this step have been executed, as the core requires.
-    operate(this.#ports.drivers, effect, resource, { site, move, drbd })
+    operate(this.#ports.drivers, effect, resource, { site, move, drbd, claims })
       .finally(() => this.#moves.delete(operationId))
       .then(({ definition, summary = '', paused, failure, ...outcome }) => {
         report('operations', () => {

@@ -90,6 +90,7 @@ export function describe(command: Command, name: Name): string {
     case 'service-running':
     case 'service-rescue-expired':
     case 'service-disks-located':
+    case 'service-claims-changed':
     case 'service-tpm-changed':
     case 'service-unstored':
     case 'service-drbd-changed':
@@ -194,6 +195,8 @@ function describeService(command: Extract<Command, { type: `service-${string}` }
         : `only ${name(command.nodeId)} has the newest ${unstoredCauses[command.part.cause].part} of ${command.sid}`;
     case 'service-drbd-changed':
       return describeReplicas(command, name);
+    case 'service-claims-changed':
+      return `${command.sid} claims ${list([...new Set(command.claims.map(({ id, name = id }) => name))]) || 'nothing'}`;
     case 'service-disks-located': {
       const [first] = command.diskLocations;
       if (first !== undefined && command.diskLocations.every(isPresumed))

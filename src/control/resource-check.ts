@@ -16,6 +16,7 @@ import type { ResourceDefinition, ResourceDriver } from '../ports/resource-drive
 import type { Protection } from '../ports/watchdog.js';
 import { brokenLinkWarnings } from '../status/migration-network.js';
 import { type HostAccess, noHosts } from './changes/planned-change.js';
+import { conflictsOn } from './conflicts.js';
 import { type InspectedAgent, isWitnessNode, lacksOf, obstaclesOf, refuseIfClosed } from './controlled-agent.js';
 import { agentNamed, driverOf } from './drivers.js';
 import { fixFindings, fixFlaw } from './fixes.js';
@@ -85,7 +86,9 @@ export async function checkResource(
   warnings.push(...(await testMigrationLinks(agent, hosts, sourceIds)));
   // The agent's copy in a worker has been replaced by now.
   if (agent.node.cluster !== null) warnings.push(...textsOf(brokenLinkWarnings(agent.node.cluster, sourceIds)));
+  const conflicts = await conflictsOn(agent, driver, known ?? resource, located);
   const forbidding = (nodeId: number): Objection[] => [
+    ...conflicts.flatMap(({ text, nodeId: allowedId }) => (allowedId === nodeId ? [] : { text, prevents: true })),
     ...ruleRefusals(agent, sid, nodeId),
     ...((newestDefinitionOn(known) ?? nodeId) === nodeId
       ? []

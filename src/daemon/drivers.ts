@@ -109,7 +109,6 @@ export function createDrivers(
       run,
       notesDirectory: operationsDirectory,
       permitOf: (sid) => guard.units.permitOf(sid),
-      unitsFor: (directory) => containers.unitsFor(directory),
     }),
     new DrbdDriver(drbd, () => sleep(1_000)),
     ...guestDrivers,

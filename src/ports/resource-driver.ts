@@ -5,6 +5,7 @@ import type { MigrationBlocker } from '../core/migration-blocker.js';
 import type { Problem } from '../core/problem.js';
 import { problem } from '../core/problem.js';
 import type { HostGuest, Sighting, VmOutline } from '../core/protocol/messages.js';
+import type { Claim } from '../core/state/claim-index.js';
 import type { DataSite } from '../core/state/data-evidence.js';
 import type { DiskOwner, LocatedDisks } from '../core/state/disk-locations.js';
 import type { CommonSettings } from '../core/state/settings.js';
@@ -23,6 +24,8 @@ export interface ResourceDefinition
   readonly parameters: Readonly<Record<string, string>>;
   /** See core/state/settings.ts. */
   readonly definition: string;
+  /** Those that the cluster has recorded. */
+  readonly claims?: readonly Claim[];
   /** The node to which the cluster assigns it. During a start, that is this one. */
   readonly nodeId?: number | null;
   /** This node, for a start that has to compare the disks. See `comparesDisksAtStart`. */
@@ -169,8 +172,6 @@ export interface WrittenDefinition {
 
 /** Translates between the stored definition and the written one. */
 export interface DefinitionFormat {
-  /** Two resources with the same identity would be one VM that runs twice. */
-  identityOf(definition: string): string;
   /** Returns a short digest of `after`, which reveals no secret; null unless an operator has made the difference. */
   revisionAfter(before: string, after: string): string | null;
   /** Returns a digest of the edit that has led to `after`; null if only the VM's other state differs. */
@@ -316,14 +317,6 @@ export interface ResourceAgents {
   describe(agent: string): Promise<AgentDescription>;
 }
 
-/** What a driver has if two of its resources could run the same thing. */
-export interface Workloads {
-  /** Names what the resource runs, such as its unit. Must not block. */
-  of(definition: ResourceDefinition): string;
-  /** Returns the workloads that it would start and stop, under all their names. No other resource may have one of them. */
-  overlapsOf(definition: ResourceDefinition): Promise<readonly string[]>;
-}
-
 /** What only the driver for libvirt has, whose VMs are defined in the cluster. */
 export interface DefinedVms {
   readonly definitions: DefinitionKeeper;
@@ -364,7 +357,6 @@ export interface ResourceDriver {
   /** The part of a sid before the colon. */
   readonly type: string;
   readonly agents?: ResourceAgents;
-  readonly workloads?: Workloads;
   readonly vms?: DefinedVms;
   readonly guests?: Guests;
   /** Checks the definition, for instance against the metadata of its resource agent. Rejects with a HoldfastError. */
@@ -384,6 +376,11 @@ export interface ResourceDriver {
    * type has no disks.
    */
   locateDisks?(definition: ResourceDefinition): Promise<LocatedDisks>;
+  /**
+   * Returns what no other resource may have, apart from the claims that `locateDisks` finds. It has to be there for those to
+   * count in a change. Rejects if that cannot be determined now.
+   */
+  claimsOf?(definition: ResourceDefinition): Promise<readonly Claim[]>;
   /** For a type of which only some resources have disks. Must not block, and is called often. */
   hasDisks?(definition: ResourceDefinition): boolean;
   /**

@@ -7,6 +7,7 @@
 import * as z from 'zod';
 import { isIdentifier, isWebhook, loggedNodeNamePattern, parameterNamePattern, sidPattern } from '../core/names.js';
 import type { Entry, Snapshot } from '../core/protocol/messages.js';
+import { claimKinds } from '../core/state/claim-index.js';
 import { longestShutdownWaitS, shutdownPhases } from '../core/state/cluster-shutdown.js';
 import { type Command, fencingProofs, limits, rescues } from '../core/state/cluster-state.js';
 import { storageKinds } from '../core/state/disk-locations.js';
@@ -87,6 +88,16 @@ const diskLocations = z
     }),
   )
   .max(limits.diskLocations);
+const claims = z
+  .array(
+    z.strictObject({
+      kind: z.enum(claimKinds),
+      id: longText,
+      name: z.exactOptional(longText),
+      parents: z.exactOptional(z.array(longText).max(limits.claimParents)),
+    }),
+  )
+  .max(limits.claims);
 const tpm = z.strictObject({
   id: shortText,
   data: z.string().max(limits.tpmState),
@@ -264,6 +275,7 @@ const batchParts = [
     nodeId: count.nullable(),
     ...storedSettings,
     diskLocations: z.exactOptional(diskLocations),
+    claims: z.exactOptional(claims),
     tpm: z.exactOptional(tpm),
     mayBeRunning: z.exactOptional(z.literal(true)),
     revision,
@@ -274,6 +286,7 @@ const batchParts = [
     changes: changesOf({ ...settings, revision: shortText }),
     unset: z.array(parameterName).max(limits.parameters),
     edit: z.exactOptional(z.strictObject({ summary: longText, expectUid: count.nullable() })),
+    claims: z.exactOptional(claims),
   }),
   z.strictObject({ type: z.literal('resource-remove'), sid, purge: z.boolean() }),
   z.strictObject({ type: z.literal('group-set'), group, mode: z.enum(['add', 'set']) }),
@@ -395,6 +408,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('service-running'), sid, uid: count }),
   z.strictObject({ type: z.literal('service-rescue-expired'), sid, expectUid: count }),
   z.strictObject({ type: z.literal('service-disks-located'), sid, expectUid: count, diskLocations }),
+  z.strictObject({ type: z.literal('service-claims-changed'), sid, expectUid: count, claims }),
   z.strictObject({ type: z.literal('service-tpm-changed'), sid, tpm, claimUid: count.nullable() }),
   z.strictObject({
     type: z.literal('service-unstored'),
@@ -464,7 +478,7 @@ const serviceRecord = z.strictObject({
   isInterrupted: z.exactOptional(z.literal(true)),
   isRestarting: z.exactOptional(z.literal(true)),
   probePausedUntilMs: z.exactOptional(count),
-  pendingChange: z.exactOptional(z.strictObject({ agent: shortText, parameters })),
+  pendingChange: z.exactOptional(z.strictObject({ agent: shortText, parameters, claims: z.exactOptional(claims) })),
   isProbing: z.exactOptional(z.literal(true)),
   mayBeResized: z.exactOptional(z.literal(true)),
   hasRun: z.exactOptional(z.literal(true)),
@@ -477,6 +491,7 @@ const serviceRecord = z.strictObject({
     }),
   ),
   diskLocations: z.exactOptional(diskLocations),
+  claims: z.exactOptional(claims),
   drbd: z.exactOptional(
     z.strictObject({
       names: drbdNames,

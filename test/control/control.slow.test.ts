@@ -87,7 +87,7 @@ function set(sid: string, options: ResourceOptions, unset: readonly string[] = [
 function flawedVms(fix: () => Promise<string>): DefinedVms {
   return {
     ...fakeVms,
-    format: { ...fakeVms.format, identityOf: (definition) => definition, outlineOf: () => ({ uuid: '', disks: [] }) },
+    format: { ...fakeVms.format, outlineOf: () => ({ uuid: '', disks: [] }) },
     find: async () => ({ definition: 'flawed', cpus: 1, memoryMiB: 1 }),
     flawOf: ({ definition }) => (definition === 'flawed' ? { text: 'it may break', fix } : null),
   };

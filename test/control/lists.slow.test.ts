@@ -131,8 +131,10 @@ t.test('a draft objects to the same moves as a placement that is built for each'
 t.test('a list finds two resources for one workload, whichever of its changes has made them', async (t) => {
   const agent = (await populatedWorld(3)).node(1).agent;
   assert(agent);
-  const of = ({ sid, parameters }: ResourceDefinition): string => parameters.disk ?? sid;
-  const driver = { ...newDriver(), workloads: { of, overlapsOf: async (each: ResourceDefinition) => [of(each)] } };
+  const claimsOf = async ({ sid, parameters }: ResourceDefinition) => [
+    { kind: 'workload', id: parameters.disk ?? sid } as const,
+  ];
+  const driver = { ...newDriver(), claimsOf };
   const adding = (sid: string, disk: string) => parseMutation('/v1/resources', '', { sid, parameters: { disk } });
   const { refusals } = await new ClusterChanges(agent, new Map([['vm', driver]])).previewAll([
     adding('vm:a', 'one'),

@@ -13,10 +13,7 @@ const drivers = checkingDrivers.map((driver): ResourceDriver => {
   if (driver.type !== 'ocf') return driver;
   return {
     ...driver,
-    workloads: {
-      of: ({ sid, parameters }) => parameters.ip ?? sid,
-      overlapsOf: async ({ parameters }) => (parameters.ip === undefined ? [] : [parameters.ip]),
-    },
+    claimsOf: async ({ parameters }) => (parameters.ip === undefined ? [] : [{ kind: 'workload', id: parameters.ip }]),
     remarks: async ({ timeoutStopS }) => (timeoutStopS === 1 ? ['the agent advises a longer stop timeout'] : []),
     validate: async (resource) => {
       await driver.validate(resource);

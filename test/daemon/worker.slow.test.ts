@@ -69,11 +69,9 @@ async function start(t: Test, limits: Partial<typeof workerLimits> = {}, more: P
 }
 
 t.test('a worker answers as the agent would, while the cluster changes', async (t) => {
-  const workloads = {
-    of: ({ parameters }) => parameters.name ?? '',
-    overlapsOf: async ({ parameters }) => [parameters.name ?? 'none'],
-  } satisfies ResourceDriver['workloads'];
-  const { world, inPlace, control, add } = await start(t, { idleMs: 600_000 }, { workloads });
+  const claimsOf: ResourceDriver['claimsOf'] = async ({ parameters }) =>
+    parameters.name === undefined ? [] : [{ kind: 'workload', id: parameters.name }];
+  const { world, inPlace, control, add } = await start(t, { idleMs: 600_000 }, { claimsOf });
   // A fence device would answer only in virtual time.
   const document = {
     configuration: { ...parse(everything), 'fence-devices': {} },

@@ -362,6 +362,16 @@ const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command
       claim: { kind: 'connected', names: ['r0'], peerId: 2, isInSync: true, expectIndex: 7 },
     },
   ],
+  'service-claims-changed': [
+    {
+      sid: 'vm:100',
+      expectUid: 3,
+      claims: [
+        { kind: 'workload', id: 'the UUID 1' },
+        { kind: 'disk', id: 'wwid:1 part 1', name: '/dev/sdb1', parents: ['wwid:1'] },
+      ],
+    },
+  ],
   'service-disks-located': [
     {
       sid: 'vm:100',

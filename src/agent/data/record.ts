@@ -95,7 +95,10 @@ export function firstRecord(owner: DiskOwner, located: LocatedDisks, site: DataS
     .slice(0, limits.diskLocations);
 }
 
-function entryOf({ isEmpty: _isEmpty, ...location }: DiskLocation, { nodeId, node }: DataSite): RecordedLocation {
+function entryOf(
+  { isEmpty: _isEmpty, claims: _claims, ...location }: DiskLocation,
+  { nodeId, node }: DataSite,
+): RecordedLocation {
   return { ...location, nodeId, node };
 }
 

@@ -35,12 +35,19 @@ export function startOnOwnData(
 ): Promise<OperationResult> {
   if (!needsEvidence(driver, resource)) return driver.run('start', resource, timeoutMs);
   if (driver.comparesDisksAtStart) return driver.run('start', { ...resource, site }, timeoutMs);
-  return refusalHere(driver, resource, site).then(async (refusal) => {
-    if (refusal === null) return driver.run('start', resource, timeoutMs);
-    // A refusal also states that the resource does not run here.
-    const found = await driver.run('monitor', resource);
-    if (found.outcome !== 'stopped' || found.hasVanished) return found;
-    const told = { detail: refusal.text, durationMs: found.durationMs };
-    return refusal.isPending ? { outcome: 'unclear', waitMs: pendingDataMs, ...told } : { outcome: 'unable', ...told };
-  });
+  return refusalHere(driver, resource, site).then((refusal) =>
+    refusal === null ? driver.run('start', resource, timeoutMs) : refuseStart(driver, resource, refusal),
+  );
+}
+
+/** A refusal also states that the resource does not run here, so that is checked first. */
+export async function refuseStart(
+  driver: ResourceDriver,
+  resource: ResourceDefinition,
+  refusal: DataRefusal,
+): Promise<OperationResult> {
+  const found = await driver.run('monitor', resource);
+  if (found.outcome !== 'stopped' || found.hasVanished) return found;
+  const told = { detail: refusal.text, durationMs: found.durationMs };
+  return refusal.isPending ? { outcome: 'unclear', waitMs: pendingDataMs, ...told } : { outcome: 'unable', ...told };
 }

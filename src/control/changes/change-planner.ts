@@ -19,6 +19,7 @@ import {
   refuseIfClosed,
 } from '../controlled-agent.js';
 import { testMigrationLinks } from '../migration-links.js';
+import { withClaims } from '../review/claims.js';
 import { interruptions } from '../review/interruptions.js';
 import { harmsOf, refusalFor } from '../review/outages.js';
 import { review } from '../review/review.js';
@@ -197,8 +198,9 @@ export class ChangePlanner {
     if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);
     // An addition has been reviewed before anything was fixed for it.
     if (change.unchanged || change.command.type === 'resource-add') return change;
-    const { warnings } = await review(context, change.command, { isForced: change.isForced === true });
-    return { ...change, warnings: [...change.warnings, ...warnings] };
+    const { warnings, claims } = await review(context, change.command, { isForced: change.isForced === true });
+    const command = withClaims(context.state, change.command, claims);
+    return { ...change, command, warnings: [...change.warnings, ...warnings] };
   }
 
   get #state(): ClusterState {

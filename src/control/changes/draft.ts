@@ -8,6 +8,7 @@ import type { PlacementContext } from '../../core/placement/context.js';
 import type { Reason } from '../../core/placement/filters.js';
 import { apply, tryOut } from '../../core/state/apply/apply.js';
 import { outdateCaches } from '../../core/state/caches.js';
+import { indexClaims } from '../../core/state/claim-index.js';
 import { type ClusterState, type Command, copyState } from '../../core/state/cluster-state.js';
 import { dependantsOf, rulesNaming } from '../../core/state/references.js';
 import { keepingTotals } from '../../core/state/settings-size.js';
@@ -99,6 +100,7 @@ function recordsOf(state: ClusterState, command: Command): Records | null {
 
 function copyRecords(from: ClusterState, to: ClusterState, { type, sids, ruleIds }: Records): void {
   for (const sid of sids) keepingTotals(to, sid, () => copyEntry(from.services, to.services, sid));
+  for (const sid of sids) indexClaims(to.services, sid);
   for (const id of ruleIds) copyEntry(from.rules, to.rules, id);
   outdateCaches(to, type);
 }

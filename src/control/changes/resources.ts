@@ -10,6 +10,7 @@ import { agentNamed, defaultsFor, driverOf } from '../drivers.js';
 import { fixFindings, fixFlaw } from '../fixes.js';
 import { serviceNamed } from '../known-names.js';
 import { knownNode } from '../known-nodes.js';
+import { withClaims } from '../review/claims.js';
 import { review } from '../review/review.js';
 import type { ResourceAdd, ResourceOptions, ResourceSet } from './bodies.js';
 import { withDiskLocations } from './data.js';
@@ -69,7 +70,7 @@ export async function planAdd(
   const isAlone = context.state.electorate?.nodes.length === 1;
   const alone = isAlone ? [`${sid} cannot fail over, because there is no other node: see 'holdfast status'`] : [];
   const all = [...alone, ...fixes, ...unshared, ...warnings, ...tpm.warnings, ...verdict.warnings];
-  return { ...planned(sid, added, all), found: verdict.found };
+  return { ...planned(sid, withClaims(context.state, added, verdict.claims), all), found: verdict.found };
 }
 
 /** The settings that an addition leaves out do not count, because a script may set them afterwards. */

@@ -11,6 +11,7 @@ import { planned } from '../changes/planned-change.js';
 import { type InspectedAgent, managerInputOf, refuseIfClosed } from '../controlled-agent.js';
 import { boolean } from '../fields.js';
 import { fixFindings } from '../fixes.js';
+import { withClaims } from '../review/claims.js';
 import { harmsOf, refusalFor } from '../review/outages.js';
 import { review, type Verdict } from '../review/review.js';
 import { type Difference, differencesOf } from './differences.js';
@@ -123,7 +124,8 @@ export class ConfigurationPlanner {
     if (request.digest !== undefined && request.digest !== digestOf(command)) throw changedMeanwhile();
     const fixes = await fixFindings(verdict.fixes, { fix: true, isReal: true });
     const replaced = new Map([...plan.summaries.keys()].map((sid) => [sid, before.services[sid]?.definition]));
-    return { command, differences, replaced, warnings: [...fixes, ...plan.warnings, ...verdict.warnings] };
+    const claimed = withClaims(before, command, verdict.claims);
+    return { command: claimed, differences, replaced, warnings: [...fixes, ...plan.warnings, ...verdict.warnings] };
   }
 
   /** Returns the command that `apply` would submit; null if there is none, or the document has errors. */

@@ -4,11 +4,13 @@
  */
 
 import { tryOut } from '../../core/state/apply/apply.js';
+import type { Claim } from '../../core/state/claim-index.js';
 import { type ClusterState, type Command, isBatchPart, partsOf } from '../../core/state/cluster-state.js';
 import type { Finding } from '../../ports/finding.js';
 import type { ChangeContext } from '../changes/planned-change.js';
 import { findRunning } from './adoption.js';
 import { reviewChannels } from './channels.js';
+import { reviewClaims } from './claims.js';
 import { reviewDrbd } from './drbd.js';
 import { reviewDevices } from './fence-devices.js';
 import { reviewOptions } from './options.js';
@@ -18,13 +20,13 @@ import { reviewResources } from './resources.js';
 import type { Scene, Scope } from './scene.js';
 import { reviewSecrets } from './secrets.js';
 import { reviewVms } from './vms.js';
-import { reviewWorkloads } from './workloads.js';
 
 export interface Verdict {
   readonly warnings: readonly string[];
   readonly fixes: readonly Finding[];
   /** See `Scene`. */
   readonly found?: ReadonlyMap<string, number>;
+  readonly claims?: ReadonlyMap<string, readonly Claim[]>;
 }
 
 /** In this order. The last one sends a message, which is pointless for a change that is refused. */
@@ -32,7 +34,7 @@ const checks: readonly ((scene: Scene) => Promise<void>)[] = [
   reviewSecrets,
   reviewOptions,
   reviewDevices,
-  reviewWorkloads,
+  reviewClaims,
   reviewDrbd,
   reviewResources,
   reviewPolicies,
@@ -52,6 +54,7 @@ export async function review(context: ChangeContext, command: Command, scope: Sc
     scope,
     fixes: [],
     found: new Map(),
+    claims: new Map(),
     after: () => {
       after ??= context.draft?.after(command) ?? tryOut(context.state, command).after;
       return after;
@@ -70,5 +73,5 @@ export async function review(context: ChangeContext, command: Command, scope: Sc
   for (const check of scene.parts.length > 0 ? checks : [])
     if (!isRefused || check !== reviewChannels) await check(scene);
   scene.warn(...partsOf(command).flatMap((part) => lostProtection(context.state, part) ?? []));
-  return { warnings: [...warnings], fixes: scene.fixes, found: scene.found };
+  return { warnings: [...warnings], fixes: scene.fixes, found: scene.found, claims: scene.claims };
 }

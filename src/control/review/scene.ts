@@ -1,6 +1,7 @@
 /** What the checks of a change work on. */
 
 import type { HoldfastError } from '../../core/errors.js';
+import type { Claim } from '../../core/state/claim-index.js';
 import type { BatchPart, ClusterState } from '../../core/state/cluster-state.js';
 import type { Finding } from '../../ports/finding.js';
 import type { ChangeContext } from '../changes/planned-change.js';
@@ -29,6 +30,8 @@ export interface Scene extends ChangeContext {
   readonly fixes: Finding[];
   /** The nodes on which new resources are already running, by sid. */
   readonly found: Map<string, number>;
+  /** The claims of the new and changed resources, by sid. */
+  readonly claims: Map<string, readonly Claim[]>;
 }
 
 export function partsIn<Type extends BatchPart['type']>({ parts }: Scene, ...types: readonly Type[]): Part<Type>[] {

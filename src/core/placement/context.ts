@@ -8,6 +8,7 @@ import { assert } from '../errors.js';
 import type { MigrationBlocker } from '../migration-blocker.js';
 import { compareText } from '../names.js';
 import type { Problem } from '../problem.js';
+import type { Rivalry } from '../state/claims.js';
 import type { ReplicaState } from '../state/drbd.js';
 import type { NodeLoad, ServiceLoad } from '../state/load.js';
 import { type MemoryLack, type PlacementPool, Pools } from './pools.js';
@@ -125,6 +126,8 @@ export interface PlacedResource {
   readonly failedNodeIds: readonly number[];
   /** The targets of its failed live migrations, the latest last. */
   readonly failedTargetIds: readonly number[];
+  /** Its conflicts with resources that may be running. Absent if it has none. */
+  readonly rivalries?: ((placement: PlacementContext) => readonly Rivalry[]) | undefined;
   /** Automatic balancing may move it now. */
   readonly balanced: boolean;
 }

@@ -55,6 +55,7 @@ export const filters = {
   colocation: { scope: 'set', forbidsUpTo: 'down', test: colocation },
   // The report may be a second old. The driver refuses a request itself.
   'migration-blocker': { scope: 'member', forbidsUpTo: 'down', test: migrationBlocker },
+  claim: { scope: 'member', ...always, isCertain: true, test: claim },
   replica: { scope: 'member', ...always, isCertain: true, test: replica },
   'older-definition': { scope: 'member', ...always, isCertain: true, test: olderDefinition },
   preflight: { scope: 'newcomer', ...always, test: preflight },
@@ -190,6 +191,13 @@ function migrationObstacle(situation: Situation, node: PlacementNode, member: Pl
   return refusal === undefined
     ? null
     : because(whose === '' ? refusal.reason : `${sid} stays, since ${refusal.reason}`, refusal.remedy);
+}
+
+function claim(situation: Situation, { nodeId }: PlacementNode, member: PlacedResource): Reason | null {
+  const rivalry = member.rivalries?.(situation.context).find((each) => each.nodeId !== nodeId);
+  if (rivalry === undefined) return null;
+  const whose = member === situation.asker ? '' : `${member.sid} cannot run there, since `;
+  return because(`${whose}${withoutRemedy(rivalry)}`, rivalry.remedy);
 }
 
 function replica(situation: Situation, { name, replicaOf }: PlacementNode, member: PlacedResource): Reason | null {

@@ -5,6 +5,7 @@
  */
 
 import type { ErrorCode } from '../errors.js';
+import type { Claim } from './claim-index.js';
 import type { ClusterShutdown, ShutdownSettings } from './cluster-shutdown.js';
 import type { RecordedLocation } from './disk-locations.js';
 import type { DrbdClaim, DrbdRecord } from './drbd.js';
@@ -234,6 +235,8 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
   readonly addedIndex: number;
   /** Where the data of its disks is. Absent until a node has recorded that. */
   readonly diskLocations?: readonly RecordedLocation[];
+  /** What it must have alone (claims.ts). Absent until that is recorded, and before cluster version 7. */
+  readonly claims?: readonly Claim[];
   /** Absent unless Holdfast promotes DRBD for it, and until its replicas have been connected. */
   readonly drbd?: DrbdRecord;
   /**
@@ -264,7 +267,7 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
   /** Its health probe is not run before this time of its node's wall clock. Absent unless an operator has paused it. */
   readonly probePausedUntilMs?: number;
   /** What it gets as soon as it has stopped (pending-change.ts). It may contain secrets. Absent if nothing. */
-  readonly pendingChange?: Pick<ResourceSettings, 'agent' | 'parameters'>;
+  readonly pendingChange?: Pick<ServiceRecord, 'agent' | 'parameters' | 'claims'>;
   /** Absent unless it is being removed. In cluster version 4, also absent unless a node held it at that time. */
   readonly removal?: Removal;
   /** It has run with its present agent and parameters. Absent if not, and before cluster version 5. */
@@ -385,14 +388,15 @@ export type SingleCommand =
       readonly nodeId: number | null;
       readonly mayBeRunning?: true;
     } & ResourceSettings &
-      Pick<ServiceRecord, 'diskLocations' | 'tpm'>)
-  /** `unset` names parameters to remove. */
+      Pick<ServiceRecord, 'diskLocations' | 'claims' | 'tpm'>)
+  /** `unset` names parameters to remove. With `claims`, it is refused if they conflict. */
   | {
       readonly type: 'resource-set';
       readonly sid: string;
       readonly changes: Partial<ResourceSettings>;
       readonly unset: readonly string[];
       readonly edit?: DefinitionEdit;
+      readonly claims?: readonly Claim[];
     }
   /** `purge`: also remove it from rules, and from `requires` and `after` of other resources. */
   | { readonly type: 'resource-remove'; readonly sid: string; readonly purge: boolean }
@@ -525,6 +529,13 @@ export type SingleCommand =
       readonly expectUid: number;
       readonly diskLocations: readonly RecordedLocation[];
     }
+  /** The resource's node records what it claims, even if that conflicts. Refused if it has changed state since `expectUid`. */
+  | {
+      readonly type: 'service-claims-changed';
+      readonly sid: string;
+      readonly expectUid: number;
+      readonly claims: readonly Claim[];
+    }
   /** From the source, or with `claimUid` from a node that sees the VM running (tpm.ts). Empty data marks it outdated. */
   | {
       readonly type: 'service-tpm-changed';
@@ -566,7 +577,7 @@ export type ApplyResult =
 
 export const done: ApplyResult = { ok: true };
 
-export function refuse(code: ErrorCode, message: string): ApplyResult {
+export function refuse(code: ErrorCode, message: string): ApplyResult & { readonly ok: false } {
   return { ok: false, code, message };
 }
 
@@ -674,6 +685,9 @@ export const limits = {
   diskLocations: 256,
   /** Disks below one of them that are recorded. */
   backends: 16,
+  /** Claims of one resource, and the parents of each. */
+  claims: 1_024,
+  claimParents: 64,
   /** Resources whose DRBD replicas a node reports. Others cannot start there. */
   drbdReports: 1_024,
   /** DRBD resources of one VM. */

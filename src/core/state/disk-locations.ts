@@ -3,6 +3,7 @@
  * records what is behind each path, and a node compares that with what it finds. data-evidence.ts draws the conclusions.
  */
 
+import type { Claim } from './claim-index.js';
 import type { CommonSettings } from './settings.js';
 
 /**
@@ -42,6 +43,8 @@ export interface DiskLocation {
   readonly content?: FileContent;
   /** An empty directory on the root file system. This is not recorded. */
   readonly isEmpty?: true;
+  /** What the resource claims by writing to it. That has a record of its own. Absent if it may be shared. */
+  readonly claims?: readonly Claim[];
 }
 
 export interface FileContent {
@@ -51,7 +54,7 @@ export interface FileContent {
   readonly inode: string;
 }
 
-export interface RecordedLocation extends Omit<DiskLocation, 'isEmpty'> {
+export interface RecordedLocation extends Omit<DiskLocation, 'isEmpty' | 'claims'> {
   readonly nodeId: number;
   readonly node: string;
 }

@@ -12,7 +12,7 @@ export const newerSettings = Object.entries(resourceSettings).filter(([, { since
 export const newerOptions = Object.entries(clusterOptions).filter(([, { since }]) => since > 1);
 
 /** The version that introduced each command that `oldestVersion` lacks. */
-const commandsSince: Readonly<Partial<Record<Command['type'], number>>> = {};
+const commandsSince: Readonly<Partial<Record<Command['type'], number>>> = { 'service-claims-changed': 7 };
 
 /** A log from before version 3 does not record its version. */
 export function versionOfState({ clusterVersion = 1 }: ClusterState): number {
@@ -22,6 +22,9 @@ export function versionOfState({ clusterVersion = 1 }: ClusterState): number {
 function from(version: number): (state: ClusterState) => boolean {
   return (state) => versionOfState(state) >= version;
 }
+
+/** A `ServiceRecord` may have `claims`. */
+export const recordsClaims = from(7);
 
 // These are for entries from before `oldestVersion`, which have to give the same state as they did.
 
@@ -60,7 +63,11 @@ export interface Need {
 
 export function needOf(command: Command): Need {
   const own = { version: commandsSince[command.type] ?? 1, feature: `the command ${command.type}` };
-  return needsOfFields(command).reduce((newest, need) => (need.version >= newest.version ? need : newest), own);
+  const claims = 'claims' in command ? [{ version: 7, feature: 'the record of claims' }] : [];
+  return [...claims, ...needsOfFields(command)].reduce(
+    (newest, need) => (need.version >= newest.version ? need : newest),
+    own,
+  );
 }
 
 export function versionNeededBy(command: Command): number {

@@ -5,10 +5,9 @@
  */
 
 import type { ServiceRecord } from './cluster-state.js';
-import type { ResourceSettings } from './settings.js';
 
-/** What tells a driver which workload is meant. */
-export type Identity = Pick<ResourceSettings, 'agent' | 'parameters'>;
+/** What tells a driver which workload is meant, and what that claims. */
+export type Identity = Pick<ServiceRecord, 'agent' | 'parameters' | 'claims'>;
 
 /** Returns the resource as the operator has configured it. No operation may use that before the change is applied. */
 export function asConfigured(resource: ServiceRecord): ServiceRecord {

@@ -33,6 +33,7 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   arm: 'user',
   // The resource's node requests this, as it does for a changed definition.
   'service-disks-located': 'user',
+  'service-claims-changed': 'user',
   'service-tpm-changed': 'user',
   'service-unstored': 'user',
   'service-drbd-changed': 'user',

@@ -104,12 +104,14 @@ function sizeOfPolicies({ rules, groups, fenceDevices = {} }: ClusterState): num
 }
 
 type Sized = Pick<ResourceSettings, 'parameters' | 'definition' | 'probe' | 'comment' | 'requires' | 'after'> &
-  Pick<ServiceRecord, 'diskLocations' | 'tpm' | 'pendingChange'>;
+  Pick<ServiceRecord, 'diskLocations' | 'claims' | 'tpm' | 'pendingChange'>;
 
 export function sizeOfResource(resource: Sized): number {
   const { parameters, definition, probe, comment, requires, after, diskLocations, tpm } = resource;
   return (
     (diskLocations === undefined ? 0 : JSON.stringify(diskLocations).length) +
+    sizeOfClaims(resource) +
+    sizeOfClaims(resource.pendingChange ?? {}) +
     sizeOfParameters(parameters) +
     sizeOfParameters(resource.pendingChange?.parameters ?? {}) +
     definition.length +
@@ -119,6 +121,10 @@ export function sizeOfResource(resource: Sized): number {
     lengthOf(requires) +
     lengthOf(after)
   );
+}
+
+function sizeOfClaims({ claims = [] }: Pick<ServiceRecord, 'claims'>): number {
+  return claims.reduce((sum, { id, name = '', parents = [] }) => sum + id.length + name.length + lengthOf(parents), 0);
 }
 
 export function sizeOfParameters(parameters: Readonly<Record<string, string>>): number {

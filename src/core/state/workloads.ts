@@ -1,7 +1,7 @@
 /**
  * When two resource records may be the same workload, and when a record's workload may be active.
  *
- * Records that are configured side by side are different workloads: control/review/workloads.ts refuses twins. That leaves
+ * Records that are configured side by side are different workloads: claims.ts refuses twins. That leaves
  * a removed record and one that has yet to run. A probe of the second need not find the first, because many resource
  * agents tell their instances apart by name. So the two count as the same workload if they share a _trait_. A wrong
  * match only delays a first start until the removed resource has stopped. The old parameters of a resource with a pending

@@ -8,6 +8,7 @@ import { LeaderState } from '../../core/manager/leader.js';
 import { ResourceIndex } from '../../core/manager/resource-index.js';
 import type { LocalNode } from '../../core/node/local-node.js';
 import { outdateCaches } from '../../core/state/caches.js';
+import { indexClaims } from '../../core/state/claim-index.js';
 import { type ClusterState, emptyState } from '../../core/state/cluster-state.js';
 import type { ServiceLoad } from '../../core/state/load.js';
 import { keepingTotals } from '../../core/state/settings-size.js';
@@ -129,6 +130,7 @@ export class Mirror {
     const change = (name: Collection, key: string, value: unknown): boolean =>
       value === undefined ? Reflect.deleteProperty(this.#state[name], key) : Reflect.set(this.#state[name], key, value);
     for (const [sid, value] of records.services) keepingTotals(this.#state, sid, () => change('services', sid, value));
+    for (const [sid] of records.services) indexClaims(services, sid);
     for (const name of ['rules', 'groups'] as const) for (const [key, value] of records[name]) change(name, key, value);
     outdateCaches(this.#state);
   }

@@ -9,6 +9,7 @@ import { basename, dirname, join } from 'node:path';
 import { sortedUnique } from '../../core/names.js';
 import type { DiskLocation } from '../../core/state/disk-locations.js';
 import { readAttribute } from '../os/files.js';
+import type { Extent } from '../storage/volume.js';
 
 /** SATA, USB, PCI NVMe, and ZFS volumes. A disk behind any other controller may be on a SAN. */
 const localPlace = /\/ata\d+\/|\/usb\d+\/|\/pci[^/]*\/.*\/nvme\/|\/virtual\/block\/zd\d+/;
@@ -50,6 +51,32 @@ async function diskIdsOf(partitionOrDisk: string, root: string): Promise<string[
   // Its paths come and go, and another node may use one of them directly.
   if (id.startsWith('multipath:')) return [id, ...below.filter((each) => each !== '')];
   return slaves.length === 0 ? [id] : below;
+}
+
+/**
+ * Returns the ids under which a device is claimed, and those of all devices below it. The id of one without a name holds
+ * only on this node.
+ */
+export async function extentOfDevice(number: string, root: string): Promise<Extent | null> {
+  const folder = await realpath(join(root, 'sys/dev/block', number)).catch(() => null);
+  return folder === null ? null : extentOf(folder, root);
+}
+
+async function extentOf(folder: string, root: string): Promise<Extent> {
+  // The disk below DRBD is local, but its data is not.
+  if (/^drbd\d+$/.test(basename(folder))) return { ids: [`drbd:/dev/${basename(folder)}`], parents: [] };
+  const [id, whole] = [await idOf(folder, root), await wholeDiskOf(folder)];
+  const lower = await Promise.all(
+    (whole === folder ? await slavesOf(folder) : [whole]).map((each) => extentOf(each, root)),
+  );
+  const lowerIds = sortedUnique(lower.flatMap(({ ids }) => ids));
+  // Another node may use a single path of a multipath device, or a partition on that.
+  const paths = lowerIds.filter((each) => each.startsWith('wwid:'));
+  if (id.startsWith('multipath:mpath-')) return { ids: [id, ...paths], parents: [] };
+  const [, partition] = /^multipath:part(\d+)-/.exec(id) ?? [];
+  const aliases = partition === undefined ? [] : paths.map((path) => `${path} part ${partition}`);
+  const parents = sortedUnique([...lowerIds, ...lower.flatMap((each) => each.parents)]);
+  return { ids: [id || `path:/dev/${basename(folder)}`, ...aliases], parents };
 }
 
 async function wholeDiskOf(folder: string): Promise<string> {

@@ -2,9 +2,10 @@
 
 import { limits } from '../../core/state/cluster-state.js';
 import type { DiskLocation } from '../../core/state/disk-locations.js';
+import { claimed } from './claims.js';
 import { isPlainPath } from './inspections.js';
 import type { Storage } from './storage.js';
-import type { Identity, Volume } from './volume.js';
+import type { Identity, MountOptions, Volume } from './volume.js';
 
 export type LocatedEntry = readonly [path: string, found: DiskLocation | null];
 
@@ -74,8 +75,18 @@ export function pathOfMountSource(source: string): string | null {
   return /^\/[^/]/.test(source) ? source : null;
 }
 
-/** The source of a bind mount is a directory, which stands for itself. */
-export async function identifyMountSource(storage: Storage, path: string): Promise<Identity | null> {
+/**
+ * The source of a bind mount is a directory, which stands for itself.
+ * @param mount how a device or an image is mounted, and the name of its entry. Without it, nothing is claimed
+ */
+export async function identifyMountSource(
+  storage: Storage,
+  path: string,
+  mount?: MountOptions & { readonly name: string },
+): Promise<Identity | null> {
   const directory = path.startsWith('/dev/') ? null : await identityOf(await storage.volumeOf(`${path}/`));
-  return directory ?? identityOf(await storage.volumeOf(path));
+  if (directory !== null) return directory;
+  const volume = await storage.volumeOf(path);
+  const identity = await identityOf(volume);
+  return mount && (await volume.isMountedAlone?.(mount)) ? claimed(volume, identity, 'mount', mount.name) : identity;
 }

@@ -2,10 +2,12 @@
 
 import type { Problem } from '../../core/problem.js';
 import type { Finding } from '../../ports/finding.js';
+import { extentOfDevice } from '../health/device-identity.js';
 import { packageFile } from '../package-files.js';
+import { extentOfFile, isExclusiveMount } from './claims.js';
 import type { ProbeResult } from './disk-reads.js';
 import type { InspectedPath } from './paths.js';
-import type { Identity, StorageHost, Volume } from './volume.js';
+import type { Extent, Identity, MountOptions, StorageHost, Volume } from './volume.js';
 
 /** See native/storage_probe. */
 export const probeProgram = packageFile('build/Release/holdfast-probe');
@@ -26,6 +28,16 @@ export abstract class PathVolume implements Volume {
   }
 
   abstract identify(): Promise<Identity | null>;
+
+  async extentOf(identity: Identity): Promise<Extent | null> {
+    const { type, number, real } = this.path;
+    if (type === 'device') return extentOfDevice(number, this.host.root);
+    return type === 'file' ? extentOfFile(identity, real) : null;
+  }
+
+  isMountedAlone(mount: MountOptions): Promise<boolean> {
+    return isExclusiveMount(mount, this.path.number, this.host.root);
+  }
 
   async check(_isWritten: boolean): Promise<readonly Finding[]> {
     if (this.path.type === 'hangs') throw new Error(`the disk ${this.label} does not answer`);

@@ -14,6 +14,19 @@ import type { InspectedPath } from './paths.js';
 
 export type Identity = Omit<DiskLocation, 'path'>;
 
+/** The arguments of mount(8). */
+export interface MountOptions {
+  /** Empty or `auto` if mount has to find out. */
+  readonly type: string;
+  readonly options: string;
+}
+
+/** The ids of a disk on all nodes, and of the disks of which it is a part. See `Claim`. */
+export interface Extent {
+  readonly ids: readonly string[];
+  readonly parents: readonly string[];
+}
+
 /**
  * The storage behind one disk, as this node sees it during one operation. Only `acquire` and `release` change anything.
  * Texts are clauses about the VM.
@@ -31,6 +44,10 @@ export interface Volume {
   readonly isOpenedByQemu?: true;
   /** Returns what other nodes compare their own volume with; null if there is nothing. Rejects without an answer. */
   identify(): Promise<Identity | null>;
+  /** Returns what a writer claims; null if it is no disk, such as a directory. Call `identify` first. */
+  extentOf?(identity: Identity): Promise<Extent | null>;
+  /** False if other hosts may mount it at the same time. */
+  isMountedAlone?(mount: MountOptions): Promise<boolean>;
   /** Returns what keeps this node from using it. Rejects without an answer. */
   check(isWritten: boolean): Promise<readonly Finding[]>;
   /** Returns what is unsafe or slow about the way it is set up, for a VM that writes to it. */

@@ -48,7 +48,6 @@ export class SimDefinitions {
         },
       },
       format: {
-        identityOf: (definition) => definition,
         revisionAfter: () => null,
         editIn: (before, after) => (before === after ? null : digestOfEdit(after)),
         outlineOf: () => ({ uuid: '', disks: [] }),

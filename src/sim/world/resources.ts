@@ -3,6 +3,7 @@
 import type { MigrationBlocker } from '../../core/migration-blocker.js';
 import type { MigrationLinks } from '../../core/migration-links.js';
 import type { Failpoint } from '../../core/protocol/bugs.js';
+import type { Claim } from '../../core/state/claim-index.js';
 import type {
   MoveWatch,
   OperationResult,
@@ -11,12 +12,13 @@ import type {
   ResourceDriver,
   ResourceOperation,
 } from '../../ports/resource-driver.js';
-import { type Guests, isAssigned, type Workloads } from '../../ports/resource-driver.js';
+import { type Guests, isAssigned } from '../../ports/resource-driver.js';
 import { SimDefinitions } from './definitions.js';
 import { SimDiskLocations } from './disk-locations.js';
 import { drbdDevice, type SimDrbd } from './drbd.js';
 import { healthNeedsOf, isFloatingIp, needsStorageAndNetwork, type SimHealth, storageOf, subnet } from './health.js';
 import type { OperationCall, ResourceFault, SimOperation } from './resource-faults.js';
+import { SimSan } from './san.js';
 import { SimSupervisor } from './supervisor.js';
 import type { Random, Range, Scheduler } from './time.js';
 
@@ -102,6 +104,7 @@ export class SimResources {
   readonly #migrationLinks = new Map<number, { readonly links: MigrationLinks; readonly toIds: readonly number[] }>();
   readonly supervisor = new SimSupervisor();
   readonly disks = new SimDiskLocations();
+  readonly san = new SimSan();
   /** The drivers have preflight checks, which cost time. */
   readonly hasChecks: boolean;
   /** Null unless the drivers follow edits of definitions. */
@@ -322,12 +325,6 @@ class SimDriver implements ResourceDriver {
   readonly check?: NonNullable<ResourceDriver['check']>;
   readonly vms?: NonNullable<ResourceDriver['vms']>;
   readonly locateDisks?: NonNullable<ResourceDriver['locateDisks']>;
-  /** Like a resource agent whose parameters are all unique. */
-  readonly workloads: Workloads = {
-    of: ({ parameters }) => JSON.stringify(parameters),
-    overlapsOf: async (resource) =>
-      Object.keys(resource.parameters).length === 0 ? [] : [this.workloads.of(resource)],
-  };
   readonly guests: Guests = {
     healthNeedsOf: async ({ sid }) => (needsStorageAndNetwork(sid) ? healthNeedsOf(sid) : { disks: [], bridges: [] }),
     versionOfNeeds: ({ definition }) => definition,
@@ -361,15 +358,26 @@ class SimDriver implements ResourceDriver {
     };
     this.locateDisks = async (resource) => {
       world.settle();
-      return resources.disks.locate(resource, nodeId);
+      return SimSan.usesIt(resource) ? SimSan.locate(resource) : resources.disks.locate(resource, nodeId);
     };
   }
 
   hasDisks(resource: ResourceDefinition): boolean {
-    return this.#world.resources.disks.locate(resource, this.#world.nodeId).size > 0;
+    return SimSan.usesIt(resource) || this.#world.resources.disks.locate(resource, this.#world.nodeId).size > 0;
   }
 
   async validate(): Promise<void> {}
+
+  /** Like a resource agent whose parameters are all unique. */
+  async claimsOf(resource: ResourceDefinition): Promise<readonly Claim[]> {
+    const { settle, isRunning, resources } = this.#world;
+    const { sid, parameters } = resource;
+    settle();
+    const open = isAssigned(resource) && isRunning(sid) ? resources.san.claimsOfRun(resource) : [];
+    return Object.keys(parameters).length === 0
+      ? open
+      : [{ kind: 'workload', id: JSON.stringify(parameters) }, ...open];
+  }
 
   /** Meets the faults of a monitor, and is no operation. */
   async precheck({ sid }: ResourceDefinition): Promise<Precheck | null> {
@@ -401,6 +409,7 @@ class SimDriver implements ResourceDriver {
     const { resources, timeline, nodeId } = this.#world;
     if (operation === 'start' && this.type === 'vm' && resources.isUnfit(resource.sid, nodeId))
       this.#refusedStarts.add(resource.sid);
+    if (operation === 'start' && !this.#world.isRunning(resource.sid)) resources.san.noteStart(resource);
     const plain = this.#run(operation, resource, timeoutMs);
     const result = resources.supervisor.lastCrashMs.has(resource.sid)
       ? plain.then((found) => resources.supervisor.read(this.#world, resource.sid, operation, found))

@@ -9,6 +9,7 @@ import { linkReports } from '../../core/node/pulses.js';
 import { type Risk, risksOf } from '../../core/node/risks.js';
 import { prefixed, problem } from '../../core/problem.js';
 import { blockedIn, blockedWarnings } from '../blocked.js';
+import { conflictWarnings } from '../claims.js';
 import { shutdownWarnings } from '../cluster-shutdown.js';
 import { confWarning, keyWarning } from '../corosync-files.js';
 import { dataWarnings } from '../data.js';
@@ -116,6 +117,7 @@ export const warningTable = {
   'resource-starting': { about: 'services', level: 'warning', title: '{resources} will be running soon', find: (input) => outages.downWarnings(input, true), limit: inStatus, notify: noLoss, onlyIn: 'health' },
   'node-offline': { about: 'nodes', level: 'warning', title: '{node} is not online', find: inCluster(outages.absenceWarnings), notify: byNodeLost, onlyIn: 'health', explains: ['node-suspended', 'node-unfenceable', 'peer-isolated', 'node-outside-ring', 'reboot-required', 'node-replaced', 'quorum-at-risk'] },
   'resource-duplicate': { about: 'services', level: 'problem', title: 'A second copy of {resources} was found', find: inCluster((cluster, { node }) => duplicateWarnings(node.log.committed, cluster)), limit: [10, "see 'holdfast incidents'"], notify: 'resource-duplicate is sent when the copy is found' },
+  'resource-conflict': { about: 'services', level: 'problem', title: '{resources} need the same disk, address or workload', find: ({ node }) => conflictWarnings(node.log.committed), limit: inStatus, notify: { ...lasting(60), since: 7 }, explains: ['resource-down', 'resource-blocked'] },
   'resource-unknown': { about: 'services', level: 'problem', title: 'The state of {resources} is unknown', find: inCluster(resources.unknownWarnings), limit: inStatus, notify: notices.unknownState, explains: ['resource-down'] },
   'resource-crashing': { about: 'services', level: 'warning', title: 'Resources keep crashing', find: inCluster(resources.crashWarnings), limit: [5, "see 'holdfast incidents'"], notify: lasting(120), explains: ['resource-down'] },
   'resource-check-failed': { about: 'services', level: 'problem', title: 'The checks have found faults in resources', find: inCluster(resources.findingsOfChecks), limit: inCheck, notify: lasting() },

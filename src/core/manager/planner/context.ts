@@ -3,6 +3,7 @@
 import { assert } from '../../errors.js';
 import { type PlacedResource, PlacementContext } from '../../placement/context.js';
 import { Tally } from '../../placement/tallies.js';
+import { isSuspect, nodesOf, rivalriesOf } from '../../state/claims.js';
 import type { ClusterState, ServiceRecord } from '../../state/cluster-state.js';
 import { type Findings, lostRequirement } from '../../state/dependencies.js';
 import { bytesPerMiB, type ServiceLoad } from '../../state/load.js';
@@ -122,8 +123,20 @@ function placed(resource: ServiceRecord, input: ManagerInput): PlacedResource {
     load: loadOf(resource, input),
     failedNodeIds: resource.failedNodeIds,
     failedTargetIds: failedTargetsOf(input, sid),
+    rivalries: isSuspect(input.state, resource)
+      ? (placement) => rivalriesIn(placement, resource, input.state)
+      : undefined,
     balanced: input.state.options.autoRebalance && mayBeBalanced(resource, input),
   };
+}
+
+/** The starts and moves of this round count too, although the log does not have them yet. */
+function rivalriesIn(placement: PlacementContext, resource: ServiceRecord, state: ClusterState) {
+  return rivalriesOf(state, resource, (rival) => {
+    const planned = placement.resource(rival.sid);
+    if (!planned?.occupies) return nodesOf(state, rival);
+    return [planned.nodeId, planned.targetNodeId].filter((nodeId) => nodeId !== null);
+  });
 }
 
 function unusedNodeOf(resource: ServiceRecord, { state }: ManagerInput): PlacedResource['unusedNode'] {

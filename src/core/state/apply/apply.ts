@@ -4,6 +4,7 @@
  */
 
 import { outdateCaches } from '../caches.js';
+import { indexClaims } from '../claim-index.js';
 import { type ApplyResult, type ClusterState, type Command, done } from '../cluster-state.js';
 import { keepingTotals } from '../settings-size.js';
 import { applyBatch } from './batch.js';
@@ -55,6 +56,7 @@ import {
   markRunning,
   moveService,
   noteFound,
+  recordClaims,
   recordDisks,
   recordTpm,
   requestProbes,
@@ -69,6 +71,7 @@ export function apply(state: ClusterState, command: Command, index: number): App
   // Otherwise each rule of a list would have all resources counted again.
   const result = command.type === 'rule-set' ? run() : keepingTotals(state, sid, run);
   outdateCaches(state, command.type);
+  if ('claims' in command) indexClaims(state.services, command.sid);
   if (result.ok && (isRename || configurationCommands.has(command.type))) state.configurationIndex = index;
   if (result.ok && placementCommands.has(command.type)) state.placedIndex = index;
   return result;
@@ -223,6 +226,8 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
       return changeReplicas(state, command, index);
     case 'service-disks-located':
       return recordDisks(state, command);
+    case 'service-claims-changed':
+      return recordClaims(state, command);
     case 'service-probe':
       return requestProbes(state, command, index);
     case 'service-change-applied':

@@ -6,6 +6,8 @@
  */
 
 import { outdateCaches } from '../caches.js';
+import { indexClaims } from '../claim-index.js';
+import { refuseConflict } from '../claims.js';
 import {
   type ApplyResult,
   type BatchPart,
@@ -34,6 +36,7 @@ export function applyBatch(state: ClusterState, parts: readonly BatchPart[], ind
     refuseCounts(draft) ??
     refuseGrowth(state, draft) ??
     refuseReferences(state, draft) ??
+    refuseConflicts(draft, parts) ??
     keepingTotals(draft, null, () => orderRemovals(state, draft, parts, index));
   if (refusal !== null) return refusal;
   if (tracksReplacements(state)) linkReplacements(draft, parts, index);
@@ -46,6 +49,7 @@ export function applyBatch(state: ClusterState, parts: readonly BatchPart[], ind
 export function applyPart(state: ClusterState, part: BatchPart, index: number): ApplyResult {
   const result = keepingTotals(state, null, () => dispatch(state, part, index));
   outdateCaches(state, part.type);
+  if ('claims' in part) indexClaims(state.services, part.sid);
   return result;
 }
 
@@ -137,6 +141,15 @@ function linkReplacements({ services }: ClusterState, parts: readonly BatchPart[
 
 function stopFirst(dependant: string, sid: string): ApplyResult {
   return refuse('HF_CONFLICT', `${sid} cannot be replaced while ${dependant} runs on it: stop ${dependant} first`);
+}
+
+function refuseConflicts(after: ClusterState, parts: readonly BatchPart[]): ApplyResult | null {
+  for (const part of parts) {
+    const resource = 'claims' in part ? after.services[part.sid] : undefined;
+    const refusal = resource && refuseConflict(after, resource);
+    if (refusal) return refusal;
+  }
+  return null;
 }
 
 function refuseCounts(state: ClusterState): ApplyResult | null {

@@ -1,5 +1,6 @@
 /** Commands about resources: their settings, their requested state, and moves. */
 
+import { refuseConflict } from '../claims.js';
 import { isShutDown, startFirst } from '../cluster-shutdown.js';
 import type { ApplyResult, ClusterState, Command, Removal, ServiceRecord } from '../cluster-state.js';
 import { done, limits, refuse } from '../cluster-state.js';
@@ -96,7 +97,10 @@ export function addResource(
 ): ApplyResult {
   const refusal = refuseAddition(state, command);
   if (refusal !== null) return refusal;
-  state.services[command.sid] = newResource(state, command, index);
+  const added = newResource(state, command, index);
+  const conflict = refuseConflict(state, added);
+  if (conflict !== null) return conflict;
+  state.services[command.sid] = added;
   return done;
 }
 
@@ -180,6 +184,7 @@ export function setResource(
   if ('ok' in changed) return changed;
   const refusal =
     refuseReferences(state, sid, changes) ??
+    (command.claims && refuseConflict(state, changed)) ??
     refuseTooLarge(state, sizeOfResource(state.services[sid] ?? blank), sizeOfResource(changed));
   if (refusal !== null) return refusal;
   state.services[sid] = changed;
@@ -189,7 +194,7 @@ export function setResource(
 /** Returns the record with the changes, or the refusal if its own state does not allow them. */
 export function changedResource(
   state: ClusterState,
-  { sid, changes, unset, edit }: Command & { type: 'resource-set' },
+  { sid, changes, unset, edit, claims }: Command & { type: 'resource-set' },
   index: number,
 ): ServiceRecord | ApplyResult {
   const service = state.services[sid];
@@ -220,8 +225,13 @@ export function changedResource(
     failedStarts: changes.requested === undefined ? service.failedStarts : 0,
     failedNodeIds: changes.requested === undefined ? service.failedNodeIds : [],
   };
-  if (!changesIdentity) return stoppedForChange(changed);
-  const identity = { agent: agent ?? configured.agent, parameters: Object.fromEntries(kept) };
+  // The claims of a pending change came with it.
+  if (!changesIdentity) return stoppedForChange(claims && !service.pendingChange ? { ...changed, claims } : changed);
+  const identity = {
+    agent: agent ?? configured.agent,
+    parameters: Object.fromEntries(kept),
+    ...(claims && { claims }),
+  };
   return isDeferred ? withPendingChange(changed, identity) : withIdentity(changed, identity, index);
 }
 

@@ -248,11 +248,22 @@ export function expireEvacuation(state: ClusterState, sid: string, uid: number):
 }
 
 export function recordDisks(state: ClusterState, command: Command & { type: 'service-disks-located' }): ApplyResult {
-  const { sid, expectUid, diskLocations } = command;
+  return record(state, command, { diskLocations: command.diskLocations });
+}
+
+export function recordClaims(state: ClusterState, command: Command & { type: 'service-claims-changed' }): ApplyResult {
+  return record(state, command, { claims: command.claims });
+}
+
+function record(
+  state: ClusterState,
+  { sid, expectUid }: { readonly sid: string; readonly expectUid: number },
+  found: Pick<ServiceRecord, 'diskLocations' | 'claims'>,
+): ApplyResult {
   const service = state.services[sid];
   if (service === undefined) return noSuchResource(sid);
   if (service.uid !== expectUid) return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
-  const changed = { ...service, diskLocations };
+  const changed = { ...service, ...found };
   const tooLarge = refuseTooLarge(state, sizeOfResource(service), sizeOfResource(changed));
   if (tooLarge !== null) return tooLarge;
   state.services[sid] = changed;

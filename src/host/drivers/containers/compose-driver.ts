@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../../core/errors.js';
 import type { SupervisedRestarts } from '../../../core/lrm/evidence.js';
 import { problem } from '../../../core/problem.js';
+import type { Claim } from '../../../core/state/claim-index.js';
 import { dependsOnOthers, type LocatedDisks } from '../../../core/state/disk-locations.js';
 import type { Finding } from '../../../ports/finding.js';
 import {
@@ -20,7 +21,6 @@ import {
   type ResourceDefinition,
   type ResourceDriver,
   type ResourceOperation,
-  type Workloads,
 } from '../../../ports/resource-driver.js';
 import type { CommandRunner } from '../../os/process.js';
 import { carryOut, nameOf, running, stopped, unable, unclear } from '../outcomes.js';
@@ -51,8 +51,6 @@ export interface ComposeDriverOptions {
   readonly run: CommandRunner;
   /** Returns the file that the start guard keeps while the resource may start here. */
   readonly permitOf: (sid: string) => string;
-  /** Returns the managed units that run the project in this directory. */
-  readonly unitsFor?: (directory: string) => readonly string[];
   readonly notesDirectory?: string;
   readonly times?: Partial<ComposeTimes>;
 }
@@ -75,10 +73,6 @@ export function projectWorkload(directory: string): string {
 export class ComposeDriver implements ResourceDriver {
   readonly type = 'compose';
   readonly readsFilesAtStart = true;
-  readonly workloads: Workloads = {
-    of: (resource) => projectWorkload(callOf(resource).directory),
-    overlapsOf: async (resource) => this.#options.unitsFor?.(callOf(resource).directory) ?? [],
-  };
   readonly #options: ComposeDriverOptions;
   readonly #times: ComposeTimes;
   readonly #restarts: RestartCounts;
@@ -91,6 +85,10 @@ export class ComposeDriver implements ResourceDriver {
     this.#times = { ...defaultTimes, ...options.times };
     this.#restarts = new RestartCounts(options.notesDirectory ?? null, 'container');
     this.#starts = new TimeNotes(options.notesDirectory ?? null, 'compose');
+  }
+
+  async claimsOf(resource: ResourceDefinition): Promise<readonly Claim[]> {
+    return [{ kind: 'workload', id: projectWorkload(callOf(resource).directory) }];
   }
 
   async validate(resource: ResourceDefinition): Promise<void> {

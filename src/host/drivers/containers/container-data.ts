@@ -88,7 +88,9 @@ export class ContainerDisks {
       if (!isVolatile(source) && !ofHost.test(source)) entries.push(await this.#locateBind(source, hasRun));
     const volumes = await this.#inspectVolumes(engine, named);
     for (const { source, created } of named)
-      entries.push(entryOf(volumePath(source), await this.#identifyVolume(volumes.get(source), created, hasRun)));
+      entries.push(
+        entryOf(volumePath(source), await this.#identifyVolume(source, volumes.get(source), created, hasRun)),
+      );
     for (const container of containers)
       for (const target of await this.#anonymousIn(engine, container))
         entries.push(entryOf(volumePath(`${container.name}:${target}`), ownStorage));
@@ -106,15 +108,17 @@ export class ContainerDisks {
 
   /** A volume that exists keeps the settings with which it was created. */
   async #identifyVolume(
+    name: string,
     found: z.output<typeof volumesSchema>[number] | undefined,
     created: VolumeSettings = { driver: 'local', options: {} },
     hasRun = false,
   ): Promise<Identity | null> {
     const { driver, options } = found === undefined ? created : { driver: found.Driver, options: found.Options ?? {} };
     if (driver !== 'local') return unidentified(`the volume driver ${driver}`);
-    const { type, device = '', o = '' } = options;
+    const { type = '', device = '', o = '' } = options;
     if (type === 'tmpfs') return null;
-    if (/^\/[^/]/.test(device)) return identifyMountSource(this.#storage, device);
+    if (/^\/[^/]/.test(device))
+      return identifyMountSource(this.#storage, device, { name: volumePath(name), type, options: o });
     const address = device.startsWith(':') ? (/(?:^|,)addr=([^,]+)/.exec(o)?.[1] ?? '') : '';
     if (device !== '') return serverIn(address + device) ?? unidentified(device);
     if (found === undefined) return hasRun ? null : ownStorage;

@@ -49,12 +49,6 @@ export class UnitContainers {
     return this.#known.get(unit)?.command !== null;
   }
 
-  unitsFor(directory: string): string[] {
-    const runs = (command: EngineCommand | null) =>
-      command?.kind === 'compose' && command.projectDirectory === directory;
-    return [...this.#known].flatMap(([unit, { command }]) => (runs(command) ? unit : []));
-  }
-
   workloadsOf(command: EngineCommand | null): string[] {
     return command?.kind === 'compose' ? [projectWorkload(command.projectDirectory)] : [];
   }

@@ -9,6 +9,7 @@
 import { HoldfastError } from '../../../core/errors.js';
 import { type Problem, textsOf } from '../../../core/problem.js';
 import type { HostGuest } from '../../../core/protocol/messages.js';
+import type { Claim } from '../../../core/state/claim-index.js';
 import type { LocatedDisks } from '../../../core/state/disk-locations.js';
 import type { Finding } from '../../../ports/finding.js';
 import type {
@@ -27,6 +28,7 @@ import { checkVm } from './checks/check.js';
 import { localMedia } from './checks/media.js';
 import { definedVms, listVms } from './defined-vms.js';
 import { drbdDevicesIn } from './disks/drbd-devices.js';
+import { claimsOfVm } from './disks/vm-claims.js';
 import { readDomain } from './domain.js';
 import { failure } from './errors.js';
 import { healthNeedsOf } from './health.js';
@@ -92,6 +94,10 @@ export class VmDriver implements ResourceDriver {
 
   async locateDisks(resource: ResourceDefinition): Promise<LocatedDisks> {
     return this.#host.disks.locate(resource, readDomain(resource.definition));
+  }
+
+  claimsOf(resource: ResourceDefinition): Promise<readonly Claim[]> {
+    return claimsOfVm(this.#host, resource);
   }
 
   drbdDevicesOf({ definition }: ResourceDefinition): readonly string[] {

@@ -5,6 +5,7 @@
 
 import { mkdir } from 'node:fs/promises';
 import { HoldfastError } from '../../../core/errors.js';
+import type { Claim } from '../../../core/state/claim-index.js';
 import { dependsOnOthers, type LocatedDisks } from '../../../core/state/disk-locations.js';
 import { monitorIntervalOf } from '../../../core/state/settings.js';
 import type { Finding } from '../../../ports/finding.js';
@@ -17,7 +18,6 @@ import type {
   ResourceDefinition,
   ResourceDriver,
   ResourceOperation,
-  Workloads,
 } from '../../../ports/resource-driver.js';
 import { isAssigned } from '../../../ports/resource-driver.js';
 import {
@@ -35,6 +35,7 @@ import { Storage } from '../../storage/storage.js';
 import { DBusError } from '../dbus/messages.js';
 import type { Systemd } from '../systemd/systemd.js';
 import { findBootUnit } from './boot-units.js';
+import { claimOnAddress, claimsOnParameters } from './claims.js';
 import { type AgentName, checkDefinition, checkParameters, parseAgentName } from './definition.js';
 import { locateFileSystem, mountedPathOf } from './file-system.js';
 import {
@@ -93,10 +94,6 @@ export class OcfDriver implements ResourceDriver {
     named: (name) => findFullName(this.#directories.ocfRoot, name),
     describe: (agent) => this.#describeAgent(agent),
   };
-  readonly workloads: Workloads = {
-    of: ({ agent, parameters }) => JSON.stringify([agent, Object.entries(parameters).sort()]),
-    overlapsOf: (definition) => this.#overlapsOf(definition),
-  };
   readonly subnetOf = subnetOf;
   readonly addressOf = addressOf;
   readonly #directories: AgentDirectories;
@@ -145,11 +142,9 @@ export class OcfDriver implements ResourceDriver {
     refuseMalformedAddress(definition);
   }
 
-  /** Many agents tell their instances apart by the resource's name, so equal parameters alone prove nothing. */
-  async #overlapsOf(definition: ResourceDefinition): Promise<readonly string[]> {
-    const { parameters } = await this.metaData(checkDefinition(definition));
-    const isIdentified = Object.keys(definition.parameters).some((name) => parameters.get(name)?.isUnique);
-    return isIdentified ? [this.workloads.of(definition)] : [];
+  async claimsOf(definition: ResourceDefinition): Promise<readonly Claim[]> {
+    const address = claimOnAddress(definition);
+    return address ? [address] : claimsOnParameters(definition, await this.metaData(checkDefinition(definition)));
   }
 
   async check(definition: ResourceDefinition): Promise<readonly Finding[]> {

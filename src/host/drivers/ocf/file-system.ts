@@ -12,5 +12,7 @@ export function mountedPathOf({ agent, parameters }: ResourceDefinition): string
 
 export async function locateFileSystem(storage: Storage, resource: ResourceDefinition): Promise<LocatedDisks> {
   const path = mountedPathOf(resource);
-  return new Map(path === null ? [] : [entryOf(path, await identifyMountSource(storage, path))]);
+  if (path === null) return new Map();
+  const { fstype: type = '', options = '' } = resource.parameters;
+  return new Map([entryOf(path, await identifyMountSource(storage, path, { name: path, type, options }))]);
 }

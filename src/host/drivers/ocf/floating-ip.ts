@@ -31,7 +31,7 @@ export function subnetOf(resource: ResourceDefinition): string | null {
 }
 
 /** `nic` may have a label, as in `eth0:0`. */
-function interfaceOf({ parameters }: ResourceDefinition): string | null {
+export function interfaceOf({ parameters }: ResourceDefinition): string | null {
   return parameters.nic?.split(':', 1)[0] || null;
 }
 

@@ -2,7 +2,8 @@
 
 import { join } from 'node:path';
 import * as z from 'zod';
-import type { LocatedDisks } from '../../../core/state/disk-locations.js';
+import { isDirectory, type LocatedDisks } from '../../../core/state/disk-locations.js';
+import { claimed } from '../../storage/claims.js';
 import {
   entryOf,
   identifyMountSource,
@@ -25,9 +26,13 @@ export async function locateMount(systemd: Systemd, storage: Storage, unit: stri
   // The property `What` changes with the mount: for a bind mount, it names the device below the directory.
   const fragment = z.string().parse(await systemd.property(state, 'Unit', 'FragmentPath'));
   const dropIns = z.array(z.string()).parse(await systemd.property(state, 'Unit', 'DropInPaths'));
-  const source = (await valuesIn([fragment, ...dropIns].filter(Boolean), 'What')).at(-1) ?? '';
+  const files = [fragment, ...dropIns].filter(Boolean);
+  const [source = '', type = '', options = ''] = await Promise.all(
+    ['What', 'Type', 'Options'].map(async (key) => (await valuesIn(files, key)).at(-1)),
+  );
+  const mount = { name: unit, type, options };
   const path = pathOfMountSource(source);
-  return new Map([entryOf(unit, path === null ? serverIn(source) : await identifyMountSource(storage, path))]);
+  return new Map([entryOf(unit, path === null ? serverIn(source) : await identifyMountSource(storage, path, mount))]);
 }
 
 /**
@@ -46,6 +51,12 @@ export async function locateContainer(
     (bind.split(/(?<!\\):/, 1)[0] ?? '').replaceAll('\\:', ':'),
   );
   const kept = binds.filter((source) => source.startsWith('/') && !isVolatile(source));
-  const own = image === null ? locateSource(join(machines, name), join(machines, `${name}.raw`)) : locateSource(image);
+  const top = image === null ? locateSource(join(machines, name), join(machines, `${name}.raw`)) : locateSource(image);
+  // A container mounts an image, but only uses a directory.
+  const own = top.then(async ([path, found]) =>
+    found === null || isDirectory(found)
+      ? entryOf(path, found)
+      : entryOf(path, await claimed(await storage.volumeOf(path), found, 'disk', path)),
+  );
   return new Map(await Promise.all([own, ...kept.map((source) => locateSource(source.replace(/\/+$/, '')))]));
 }

@@ -10,9 +10,11 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../../core/errors.js';
+import { sortedUnique } from '../../../core/names.js';
+import type { Claim } from '../../../core/state/claim-index.js';
+import { limits } from '../../../core/state/cluster-state.js';
 import type { LocatedDisks } from '../../../core/state/disk-locations.js';
 import type { Finding } from '../../../ports/finding.js';
-import type { Workloads } from '../../../ports/resource-driver.js';
 import {
   type DriverOutcome,
   type OperationResult,
@@ -109,10 +111,6 @@ interface StopLimit {
 
 export class UnitDriver implements ResourceDriver {
   readonly type: string = 'unit';
-  readonly workloads: Workloads = {
-    of: (definition) => this.unitOf(definition),
-    overlapsOf: (definition) => this.#overlapsOf(definition),
-  };
   protected readonly systemd: Systemd;
   protected readonly controlGroups: string;
   protected readonly storage: Storage;
@@ -179,17 +177,29 @@ export class UnitDriver implements ResourceDriver {
     return containers.locate(await containers.read(definition.sid, unit, await this.systemd.stateOf(unit)), definition);
   }
 
-  async #overlapsOf(definition: ResourceDefinition): Promise<readonly string[]> {
+  /** Claims the unit under all its names, and the parts of a wrapper. Two parts of one wrapper do not conflict. */
+  async claimsOf(definition: ResourceDefinition): Promise<readonly Claim[]> {
     const unit = this.unitOf(definition);
+    const idOf = (name: string): string => `the unit ${name}`;
     const state = existsSync(this.#systemdDirectory) ? await this.systemd.stateOf(unit) : null;
-    if (state?.load !== 'loaded') return [unit];
+    if (state?.load !== 'loaded') return [{ kind: 'workload', id: idOf(unit) }];
     const isWrapper = async (wrapper: UnitState) => (await workloadOf(this.systemd, wrapper)).place === 'unknown';
-    const related = (await isWrapper(state)) ? await this.#ownPartNames(state) : [];
-    for (const name of await namesIn(this.systemd, state, 'PartOf'))
-      if (await isWrapper(await this.systemd.stateOf(name))) related.push(name);
+    const parts = (await isWrapper(state)) ? await this.#ownPartNames(state) : [];
     const { containers } = this.#options;
-    const projects = containers?.workloadsOf(await containers.read(definition.sid, unit, state)) ?? [];
-    return [unit, ...(await namesIn(this.systemd, state, 'Names')), ...related, ...projects];
+    const parents = containers?.workloadsOf(await containers.read(definition.sid, unit, state)) ?? [];
+    for (const name of await namesIn(this.systemd, state, 'PartOf'))
+      if (await isWrapper(await this.systemd.stateOf(name))) parents.push(idOf(name));
+    const others = sortedUnique([...(await namesIn(this.systemd, state, 'Names')), ...parts]).filter(
+      (name) => name !== unit,
+    );
+    return [
+      {
+        kind: 'workload',
+        id: idOf(unit),
+        ...(parents.length > 0 && { parents: parents.slice(0, limits.claimParents) }),
+      },
+      ...others.map((name) => ({ kind: 'workload', id: idOf(name) }) as const),
+    ];
   }
 
   async remarks(definition: ResourceDefinition): Promise<readonly string[]> {

@@ -6,9 +6,16 @@
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { sortedUnique } from '../../../core/names.js';
 import { type Problem, problem } from '../../../core/problem.js';
 import type { Finding } from '../../../ports/finding.js';
-import { backendsOf, describeDevice, identifyDevice, logicalVolumeId } from '../../health/device-identity.js';
+import {
+  backendsOf,
+  describeDevice,
+  extentOfDevice,
+  identifyDevice,
+  logicalVolumeId,
+} from '../../health/device-identity.js';
 import type { Answer, Question } from '../../health/storage-monitor.js';
 import { packageFile } from '../../package-files.js';
 import { BlockStacks } from '../block-stack.js';
@@ -16,7 +23,7 @@ import type { ProbeResult } from '../disk-reads.js';
 import { lastLineOf, NoAnswer } from '../inspections.js';
 import { PathVolume } from '../path-volume.js';
 import type { InspectedPath } from '../paths.js';
-import type { Identity, Monitoring, StorageHost, StorageKind, Volume, WatchedDisk } from '../volume.js';
+import type { Extent, Identity, Monitoring, StorageHost, StorageKind, Volume, WatchedDisk } from '../volume.js';
 import {
   type LogicalVolume,
   lacksPhysicalVolume,
@@ -165,6 +172,16 @@ class LvmVolume extends PathVolume {
     };
     if (type === null) return { ...describeDevice(mappedName, id, await this.#isLocal(volume)), ...below };
     return { kind: 'local', storage: `a ${type}, which only one node can use`, id, ...below };
+  }
+
+  /** It need not be active, so its physical volumes come from the metadata. */
+  override async extentOf({ id }: Identity): Promise<Extent> {
+    const { devices = [] } = (await this.#metadata()) ?? {};
+    const numbers = await Promise.all(devices.map((device) => this.#stacks.attributeOf(device, 'dev')));
+    const lower = await Promise.all(
+      numbers.flatMap((number) => (number ? extentOfDevice(number, this.host.root) : [])),
+    );
+    return { ids: [id], parents: sortedUnique(lower.flatMap((each) => (each ? [...each.ids, ...each.parents] : []))) };
   }
 
   override async check(isWritten: boolean): Promise<readonly Finding[]> {

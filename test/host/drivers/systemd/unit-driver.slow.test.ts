@@ -589,12 +589,14 @@ t.test('a unit overlaps with its aliases, its wrapper and its parts', async (t) 
   fake.add('app.service');
   const properties = { Names: ['as', ['db.service']], PartOf: ['as', ['pg.service', 'app.service']] } as const;
   fake.add('pg@15.service', { properties });
-  t.same(await units.workloads.overlapsOf(resource('unit:db', { unit: 'pg@15.service' })), [
-    'pg@15.service',
-    'db.service',
-    'pg.service',
+  t.same(await units.claimsOf(resource('unit:db', { unit: 'pg@15.service' })), [
+    { kind: 'workload', id: 'the unit pg@15.service', parents: ['the unit pg.service'] },
+    { kind: 'workload', id: 'the unit db.service' },
   ]);
-  t.ok((await units.workloads.overlapsOf(resource('unit:pg.service'))).includes('pg@15.service'));
+  t.match(await units.claimsOf(resource('unit:pg.service')), [
+    { id: 'the unit pg.service' },
+    { id: 'the unit pg@15.service' },
+  ]);
 });
 
 const wrapper = resource('unit:pg.service');

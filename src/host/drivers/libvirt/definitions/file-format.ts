@@ -11,8 +11,6 @@ import { digestOf } from './ledger.js';
 import { withoutCredentials, withoutSecrets } from './secrets.js';
 
 export const definitionFormat: DefinitionFormat = {
-  identityOf: (definition) => `UUID ${readDomain(definition).uuid}`,
-
   revisionAfter(before, after) {
     const [was = '', is = ''] = [before, after].map((each) => withoutCredentials(splitDefinition(each).xml));
     return was === is || isCompletion(was, is) ? null : digestOf(is).slice(0, 12);

@@ -51,7 +51,7 @@ function pathlessDiskOf(device: XmlElement): { readonly name: string; readonly s
   return isNodeLocal && childrenOf(source, 'host').some(isThisHost) ? { name, storage: 'a server on its host' } : null;
 }
 
-function isThisHost({ attributes }: XmlElement): boolean {
+export function isThisHost({ attributes }: XmlElement): boolean {
   return attributes.get('transport') === 'unix' || /^(localhost|127\..*|::1)$/.test(attributes.get('name') ?? '');
 }
 

@@ -2,11 +2,12 @@
 
 import type { LocatedDisks } from '../../../../core/state/disk-locations.js';
 import type { ResourceDefinition } from '../../../../ports/resource-driver.js';
+import { claimed, claimsOn } from '../../../storage/claims.js';
 import { entryOf, identityOf, type LocatedEntry, locatePath } from '../../../storage/locations.js';
 import type { Storage } from '../../../storage/storage.js';
 import type { Identity, Volume } from '../../../storage/volume.js';
 import type { Requirements } from '../checks/requirements.js';
-import type { Disk, Domain } from '../domain.js';
+import type { Disk, Domain, Image } from '../domain.js';
 import { identifyPoolVolume, otherDataOf } from './other-data.js';
 
 /** The volumes that an operation has found already, by `pathOf`. Finding them again would double its processes. */
@@ -35,7 +36,7 @@ export class VmData {
       Promise.all(disks.flatMap((disk) => (disk.file === null ? [] : this.#locateDisk(disk, known))));
     const unlisted = (await this.#requirements.unlistedBackingFiles(domain)).map((file) => ({ file, pool: null }));
     const [written, backing, directories] = await Promise.all([
-      locate(domain.images.filter(({ isWritten }) => isWritten)),
+      this.locateWritten(domain.images, known),
       locate([...domain.backingFiles, ...unlisted]),
       Promise.all([...domain.directories, ...other.directories].map((path) => locatePath(this.#storage, path))),
     ]);
@@ -49,6 +50,18 @@ export class VmData {
     };
     const entries = [...written.map(({ path, found }) => entryOf(path, found)), ...directories, ...other.unidentified];
     return new Map([...entries, ...(await Promise.all(backing.map(withContent)))]);
+  }
+
+  /** Finds those of the images that are written to, with the claims on the ones that are not shareable. */
+  locateWritten(images: readonly Image[], known: KnownVolumes): Promise<Located[]> {
+    const locate = async (image: Image): Promise<Located> => {
+      const located = await this.#locateDisk(image, known);
+      const { path, volume, found } = located;
+      if (!image.isExclusive || found === null) return located;
+      if (volume !== undefined) return { ...located, found: await claimed(volume, found, 'disk', path) };
+      return { path, found: { ...found, claims: claimsOn({ ids: found.backends ?? [], parents: [] }, 'disk', path) } };
+    };
+    return Promise.all(images.filter(({ isWritten, file }) => isWritten && file !== null).map(locate));
   }
 
   async #locateDisk(disk: Disk, known: KnownVolumes): Promise<Located> {

@@ -1,6 +1,7 @@
 /** Asks the storage behind all disks of a VM. What differs between kinds of storage is in host/storage. */
 
 import type { Problem } from '../../../../core/problem.js';
+import type { Claim } from '../../../../core/state/claim-index.js';
 import {
   type DataRefusal,
   dataRefusal,
@@ -84,6 +85,12 @@ export class VmDisks {
     const opened = this.#checked.get(resource) ?? [];
     this.#checked.delete(resource);
     return this.#locate(resource, domain, opened);
+  }
+
+  /** Returns what a VM claims by writing to these files and devices. Rejects if the storage does not answer. */
+  async claimsOn(images: readonly Image[]): Promise<Claim[]> {
+    const located = await this.#data.locateWritten(images, new Map());
+    return located.flatMap(({ found }) => found?.claims ?? []);
   }
 
   /** True if the file is on a disk of this node alone. */
