@@ -1,5 +1,6 @@
 /** Bugs to plant in the source, one at a time. The fuzzer must find each of them: `npm run mutants`. */
 
+import { claimBugs } from './claim-bugs.js';
 import type { Bug } from './plant.js';
 import { predictionBugs } from './prediction-bugs.js';
 import { resourceBugs } from './resource-bugs.js';
@@ -413,6 +414,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     replacement: 'const isActiveNow = this.#isActive(cluster) || nowMs > 0;',
   },
   ...resourceBugs,
+  ...claimBugs,
   ...predictionBugs,
   ...rollingRebootBugs,
 };

@@ -38,6 +38,7 @@ import { breachAt, isAt, type RulesInForce, rulesInForce } from '../invariants/r
 import { checkStatus } from '../invariants/rules/status.js';
 import type { Verdict } from '../invariants/verdict.js';
 import type { SimNode } from '../world/node.js';
+import { SimSan } from '../world/san.js';
 import type { World } from '../world/world.js';
 
 /** The cluster has settled when nothing has changed for this many checks. */
@@ -146,6 +147,11 @@ export class Settling {
       if (unsharedDisks === 'refuse' && !removing && this.#world.nodes.some(isBarred))
         commands.push({ type: 'resource-set', sid, changes: { unsharedDisks: 'replicated' }, unset: [] });
     }
+    // The operator resolves a conflict that the status reports.
+    const writers = Object.values(state.services).filter((each) => !each.removing && SimSan.usesIt(each));
+    for (const [at, writer] of writers.entries())
+      if (writers.slice(0, at).some((other) => this.#world.resources.san.mayClash(other, writer)))
+        commands.push({ type: 'resource-remove', sid: writer.sid, purge: true });
     const { verdict, ask } = this.#input;
     for (const { corosync, aside } of this.#world.nodes) {
       if (verdict.isExcused({ 'operator-starts-corosync': (aside?.returns ?? 0) >= patientReturns })) corosync.start();

@@ -14,6 +14,7 @@ import { SimIncidents } from '../world/incidents.js';
 import { defaultCapacity } from '../world/load-meter.js';
 import type { SimNode } from '../world/node.js';
 import type { TruthChange, WorldOptions } from '../world/options.js';
+import { namesSanDisk } from '../world/san.js';
 import { World } from '../world/world.js';
 import { recordWithDevices } from './fence-device-faults.js';
 import { Settling } from './liveness.js';
@@ -112,6 +113,7 @@ class FuzzRun {
       network: plan.network,
       hasPulseDisk: plan.hasPulseDisk ?? false,
       hasChecks:
+        namesSanDisk(JSON.stringify(plan.faults)) ||
         Object.values(plan.trials?.traits ?? {}).some((each) => each.refusesMigration || each.unmigratableToId) ||
         plan.faults.some(({ fault }) => fault.kind === 'disk-location' || (fault.kind === 'unfit' && fault.isReported)),
       hasEdits: plan.faults.some(({ fault }) => fault.kind === 'edit-definition'),

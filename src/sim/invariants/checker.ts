@@ -15,6 +15,7 @@ import type { Rule, Violation } from './invariants.js';
 import type { Lies } from './lies.js';
 import { deviceMs, newViewMs } from './promises.js';
 import { BackOffChecker } from './rules/back-off.js';
+import { ClaimChecker } from './rules/claims.js';
 import { DataChecker } from './rules/data.js';
 import { DecisionChecker } from './rules/decisions.js';
 import { DefinitionChecker } from './rules/definitions.js';
@@ -76,6 +77,7 @@ export class Checker {
   readonly #stops: StopChecker;
   readonly #targets: TargetChecker;
   readonly #data: DataChecker;
+  readonly #claims: ClaimChecker;
   readonly #restarts: RestartChecker;
   readonly #backOff: BackOffChecker;
   readonly #memoryOrder: MemoryOrderChecker;
@@ -121,6 +123,7 @@ export class Checker {
     this.#evacuations = new EvacuationChecker(world, verdict);
     this.#doubleRuns = new DoubleRunChecker(world, conditions, verdict, incidents, (sid) => this.pleasOf(sid));
     this.#data = new DataChecker(world, verdict, (sid) => this.pleasOf(sid));
+    this.#claims = new ClaimChecker(world, verdict, (sid) => this.pleasOf(sid));
     this.#restarts = new RestartChecker(world, conditions, verdict, incidents);
     this.#backOff = new BackOffChecker(world, verdict);
     this.#memoryOrder = new MemoryOrderChecker(world, conditions, verdict, failedMs);
@@ -214,6 +217,7 @@ export class Checker {
     this.#doubleRuns.noteCommit(entry);
     this.power.noteCommit(entry);
     this.#data.noteCommit(entry);
+    this.#claims.noteCommit(entry);
     this.#resets.noteCommit(entry);
     this.#unseen.noteCommit(entry, before);
     if (command.type === 'service-state' && Object.keys(state.rules).length > 0)
@@ -258,6 +262,7 @@ export class Checker {
     this.workloads.noteTruth(change);
     this.#doubleRuns.noteTruth(change);
     this.#data.noteTruth(change);
+    this.#claims.noteTruth(change);
     this.#restarts.noteTruth(change);
     if (runs) return;
     this.#stops.sample(this.#rules);

@@ -10,6 +10,8 @@ const fuzzRules = [
   'unfit-target',
   /** A resource was started on other data than its last run has left, or migrated there. */
   'wrong-data',
+  /** Two resources write to one disk on different nodes, or an addition that asks for that was accepted. */
+  'two-writers',
   /** A VM was started without its last edit, and no operator has accepted that. */
   'older-definition',
   /** A resource was started without what it requires, or that was stopped while it ran. */

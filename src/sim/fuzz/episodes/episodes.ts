@@ -6,12 +6,16 @@
 import { Random } from '../../world/time.js';
 import { bootstrapMs, type FuzzPlan, startedMs, withFaults } from '../plan.js';
 import * as agents from './agents.js';
+import * as claims from './claims.js';
 import * as data from './data.js';
 import * as placement from './placement.js';
 import * as resources from './resources.js';
 import { drawEpisode, type Episode } from './scene.js';
 
-export const episodes = { ...agents, ...data, ...placement, ...resources } as const satisfies Record<string, Episode>;
+export const episodes = { ...agents, ...claims, ...data, ...placement, ...resources } as const satisfies Record<
+  string,
+  Episode
+>;
 
 /** Keeps these draws independent of all others. */
 const episodeSalt = 227 * 2 ** 32;

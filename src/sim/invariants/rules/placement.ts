@@ -17,6 +17,7 @@ import { currentIdsOf } from '../../../core/state/drbd.js';
 import { mayRun, seeksNode } from '../../../core/state/service-states.js';
 import { newestDefinitionOn } from '../../../core/state/unstored.js';
 import type { World } from '../../world/world.js';
+import { hasOtherWriter } from './claims.js';
 import { lacksData } from './data.js';
 
 export interface RulesInForce {
@@ -55,6 +56,7 @@ export function rulesInForce(
     isUnfit: (sid, nodeId) =>
       world?.resources.isUnfit(sid, nodeId) === true ||
       lacksReplica(state, world?.drbd, sid, nodeId) ||
+      hasOtherWriter(state, world?.resources.san, sid, nodeId) ||
       lacksData(state, world?.resources.disks, sid, nodeId) ||
       (newestDefinitionOn(state.services[sid]) ?? nodeId) !== nodeId ||
       (world?.resources.blockingId(sid) ?? nodeId) !== nodeId,
