@@ -97,7 +97,7 @@ export class ClaimRecorder {
 
   #rivalryOn({ nodeId }: DataSite, service: ServiceRecord): DataRefusal | null {
     const rivalry = rivalriesOf(this.#ports.state(), service).find((each) => each.nodeId !== nodeId);
-    return rivalry === undefined ? null : { ...rivalry, isPending: false };
+    return rivalry === undefined ? null : { ...rivalry, isPending: rivalry.nodeId === null };
   }
 
   async #locate(service: ServiceRecord): Promise<LocatedDisks | null> {

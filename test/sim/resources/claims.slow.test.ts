@@ -63,7 +63,7 @@ t.test('add, set, start and apply refuse a second writer, and name the first', a
       'vm:copy would write to the same storage as vm:db, which has the disk san:part1, and two writers destroy its data: give each its own disk',
   });
   t.match(await add('vm:copy', 'device=san:alias', '--dry-run'), refused, 'the disk below it');
-  t.match(await cluster.holdfast('check', 'vm:copy', 'device=san:lun1'), {
+  t.match(await cluster.holdfast('check', 'vm:copy', '--param', 'device=san:lun1'), {
     stdout: /node1: no.*same storage as vm:db/s,
   });
   t.match(await add('vm:other', 'device=san:part2'), { exitCode: 0 });
