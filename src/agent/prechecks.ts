@@ -1,9 +1,16 @@
-/** Tries new parameters and probes on this host, before they replace those of a running resource. */
+/**
+ * Answers what a change or `holdfast check` asks this host about resources. It tries new parameters and probes before they
+ * replace those of a running resource.
+ */
 
 import { typeOf } from '../core/names.js';
-import type { PrecheckedResource, Sighting } from '../core/protocol/messages.js';
+import type { PrecheckedResource, PrecheckQuestion, Sighting } from '../core/protocol/messages.js';
+import type { ClusterState } from '../core/state/cluster-state.js';
+import type { Clock } from '../ports/clock.js';
 import { keepsOffNode } from '../ports/finding.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
+import type { Checks } from './checks.js';
+import { CopySearch, within } from './copies.js';
 
 /** The asker waits a little longer for the reply. */
 export const precheckMs = 15_000;
@@ -11,6 +18,34 @@ export const precheckMs = 15_000;
 export interface PrecheckingNode {
   readonly selfId: number | null;
   readonly isWitness: boolean;
+}
+
+export interface PrecheckingHost {
+  readonly drivers: ReadonlyMap<string, ResourceDriver>;
+  readonly clock: Clock;
+  readonly self: () => PrecheckingNode;
+  readonly services: () => ClusterState['services'];
+  readonly check: Checks['of'];
+}
+
+export function precheckAnswers(host: PrecheckingHost): (question: PrecheckQuestion) => Promise<Sighting[]> {
+  const search = new CopySearch(host.drivers, host.clock, (sid) => Object.hasOwn(host.services(), sid));
+  return async ({ resources, sought, checked }) => {
+    if (sought === undefined && checked === undefined) return precheckHere(host.drivers, resources, host.self());
+    if (host.self().isWitness) return [];
+    return checked === undefined ? search.find(sought ?? []) : checkNow(host, checked);
+  };
+}
+
+/** The sighting has a problem if the check is inconclusive. */
+async function checkNow({ services, check, clock }: PrecheckingHost, sid: string): Promise<Sighting[]> {
+  const service = services()[sid];
+  if (service === undefined) return [];
+  const problem = await within(clock, precheckMs, check(service)).then(
+    (findings) => (findings === null ? `its check has not ended within ${precheckMs / 1_000} s` : null),
+    ({ message }: Error) => message,
+  );
+  return [{ about: sid, problem }];
 }
 
 /** Returns at most one sighting for each resource. Rejects if a driver cannot be asked. */

@@ -43,7 +43,7 @@ export interface CheckReport {
     readonly canRun: boolean | null;
     /** The findings, each with its remedy, as clauses. */
     readonly findings: readonly string[];
-    /** The check has just run. Otherwise the node ran it within the last few minutes. */
+    /** The check has just run. Otherwise the findings are those that the node has reported last. */
     readonly isFresh: boolean;
   }[];
 }
@@ -94,6 +94,8 @@ export async function checkResource(
       ? []
       : [{ text: 'it lacks the newest definition', prevents: true }]),
   ];
+  const replies = known === undefined ? [] : await hosts.askHosts({ kind: 'precheck', resources: [], checked: sid });
+  agent.refresh?.();
   const own = await agent.checks.of(resource).then(
     (findings) => {
       warnings.push(...textsOf(findings.filter(isAboutLeaving)));
@@ -112,16 +114,21 @@ export async function checkResource(
     ({ nodeId, state }) => nodeId !== cluster?.selfId && state !== 'gone' && !isWitnessNode(agent, nodeId),
   );
   const reports = others.map(({ nodeId, name: node }) => {
-    const load = cluster?.peers.get(nodeId)?.load;
+    const load = agent.node.cluster?.peers.get(nodeId)?.load;
     if (load == null) return { node, isFresh: false, canRun: null, findings: ['it is unreachable'] };
-    return {
-      node,
-      isFresh: false,
-      ...verdictOn([...reportedRefusals(agent, nodeId), ...forbidding(nodeId), ...obstaclesOf(agent, nodeId, sid)]),
-    };
+    const objections = [...reportedRefusals(agent, nodeId), ...forbidding(nodeId), ...obstaclesOf(agent, nodeId, sid)];
+    const { canRun, findings } = verdictOn(objections);
+    const reply = replies.find((each) => each.node === node);
+    const { problem = unanswered } = reply?.sightings?.find(({ about }) => about === sid) ?? {};
+    if (reply === undefined || problem === null || !canRun)
+      return { node, isFresh: problem === null, canRun, findings };
+    // A node reports only obstacles, so having none does not show that it has checked the resource.
+    return { node, isFresh: false, canRun: null, findings: [...findings, problem] };
   });
   return { report: { sid, warnings, nodes: [own, ...reports].sort((a, b) => compareText(a.node, b.node)) }, fixed };
 }
+
+const unanswered = 'its agent has not answered, or is too old to check it on request';
 
 type Objection = Pick<Obstacle, 'text' | 'prevents' | 'concerns'>;
 

@@ -6,7 +6,6 @@ import type { PrecheckingNode } from '../agent/prechecks.js';
 import type { MetricsInput } from '../api/metrics.js';
 import { packageVersion as version } from '../api/version.js';
 import { LocalControl } from '../control/local-control.js';
-import type { LocalNode } from '../core/node/local-node.js';
 import { isIdleWitness } from '../core/node/members.js';
 import type { ForwardedRequest } from '../core/protocol/messages.js';
 import { nodeName } from '../core/state/electorate.js';
@@ -29,13 +28,13 @@ export type Exchanges = ReturnType<typeof createExchanges>;
 export function createExchanges(
   { drivers, host, options, watchdog, clock, migration, rebootHost }: Adapters,
   settings: { readonly configFile: string | undefined; readonly socket: string },
-  node: () => LocalNode,
+  agent: () => Pick<Agent, 'node' | 'checks'>,
   serveForwarded: (request: ForwardedRequest) => Promise<unknown>,
 ) {
   const { incarnation } = options;
   const doctorSettings = { ...settings, run: host.run };
   const self = (): PrecheckingNode & { name: string } => {
-    const { cluster } = node();
+    const { cluster } = agent().node;
     if (cluster === null) return { selfId: null, isWitness: false, name: '' };
     const { selfId, electorate } = cluster;
     return { selfId, isWitness: isIdleWitness(cluster), name: nodeName(electorate, selfId) };
@@ -44,7 +43,10 @@ export function createExchanges(
     doctor: clusterDoctor(doctorSettings),
     hostChecks: createHostChecks(doctorSettings, incarnation, watchdog.info, clock),
     forwarding: new Forwarding({ clock, incarnation }, serveForwarded),
-    inquiries: createInquiries(drivers, host.run, incarnation, clock, self, migration.links, rebootHost),
+    inquiries: createInquiries(drivers, host.run, incarnation, clock, self, migration.links, rebootHost, {
+      services: () => agent().node.log.committed.services,
+      check: (resource) => agent().checks.of(resource),
+    }),
   };
 }
 

@@ -48,8 +48,11 @@ async function main(argv: readonly string[]): Promise<void> {
   const node = (): LocalNode => agent.node;
   const adapters = await openAdapters(basics, node);
   const { clock, watchdog, options, proxmox, drivers, incidents } = adapters;
-  const exchanges: Exchanges = createExchanges(adapters, { configFile, socket: config.socket }, node, (request) =>
-    control.serve(request),
+  const exchanges: Exchanges = createExchanges(
+    adapters,
+    { configFile, socket: config.socket },
+    () => agent,
+    (request) => control.serve(request),
   );
   const { agent, notes } = createAgent(basics, adapters, exchanges);
   followKeeper(watchdog, agent, log);

@@ -1,7 +1,7 @@
 /** Answers the questions that the checks of a change put to this host. */
 
 import { Inquiries } from '../agent/inquiries.js';
-import { type PrecheckingNode, precheckHere } from '../agent/prechecks.js';
+import { type PrecheckingHost, type PrecheckingNode, precheckAnswers } from '../agent/prechecks.js';
 import { surveyHere } from '../agent/rolling-reboot/survey.js';
 import type { HostQuestion, Sighting } from '../core/protocol/messages.js';
 import { inspectDisk } from '../host/heartbeat-disk/inspection.js';
@@ -21,10 +21,12 @@ export function createInquiries(
   self: () => PrecheckingNode & { readonly name: string },
   links: Pick<HostMigrationLinks, 'testNow'>,
   rebootHost: RebootHost,
+  managed: Pick<PrecheckingHost, 'services' | 'check'>,
 ): Inquiries {
+  const precheck = precheckAnswers({ drivers, clock, self, ...managed });
   const examine = async (question: HostQuestion): Promise<readonly Sighting[]> => {
     if (question.kind === 'vms') return (await drivers.get('vm')?.vms?.sightingsOf(question.vms)) ?? [];
-    if (question.kind === 'precheck') return precheckHere(drivers, question.resources, self());
+    if (question.kind === 'precheck') return precheck(question);
     if (question.kind === 'reboot') return surveyHere(rebootHost, self().name, clock);
     if (question.kind === 'migration-links')
       return (await links.testNow()).map(({ node, reason }) => ({ about: node, problem: reason }));

@@ -11,12 +11,17 @@ import type { Found } from './warnings/found.js';
 /** Returns a warning for each such copy that a node reports. */
 export function duplicateWarnings({ services }: ClusterState, { peers, electorate }: ClusterPart): Found[] {
   return [...peers.values()].flatMap(({ nodeId, heartbeat }) =>
-    (heartbeat?.lrm.copies ?? []).map((copy) => {
+    (heartbeat?.lrm.copies ?? []).filter(isAlarming).map((copy) => {
       const ownerId = services[copy.sid]?.nodeId ?? null;
       const owner = ownerId === null ? 'another node' : nodeName(electorate, ownerId);
       return { ...wordsFor(copy, nodeName(electorate, nodeId), owner), subjects: [copy.sid] };
     }),
   );
+}
+
+/** False for a copy that is being stopped as the addition of its resource has announced. */
+export function isAlarming({ isExpected, failure }: ForeignCopy): boolean {
+  return !isExpected || failure !== undefined;
 }
 
 function wordsFor({ sid, isDuplicate, failure }: ForeignCopy, name: string, owner: string): Problem {

@@ -6,6 +6,7 @@ import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { isShutDown } from '../core/state/cluster-shutdown.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
 import { isSameHost } from '../core/state/cluster-state.js';
+import { isAlarming } from './duplicates.js';
 import { resourcesIn } from './listing.js';
 
 export interface ResourceFaults {
@@ -17,7 +18,11 @@ export interface ResourceFaults {
 
 export function resourceFaults({ cluster, log, membership }: LocalNode, nowMs: number): ResourceFaults {
   if (cluster === null) return { down: null, stray: [] };
-  const stray = cluster.peers.get(cluster.selfId)?.heartbeat?.lrm.copies?.map(({ sid }) => sid) ?? [];
+  const stray =
+    cluster.peers
+      .get(cluster.selfId)
+      ?.heartbeat?.lrm.copies?.filter(isAlarming)
+      .map(({ sid }) => sid) ?? [];
   return { down: isQuorate(membership) ? downIn(log.committed, cluster, nowMs) : null, stray };
 }
 

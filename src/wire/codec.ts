@@ -48,6 +48,7 @@ const foreignCopy = z.object({
   sighting: z.exactOptional(count),
   uid: z.exactOptional(count),
   isDuplicate: z.exactOptional(z.literal(true)),
+  isExpected: z.exactOptional(z.literal(true)),
   failure: z.exactOptional(z.string().max(16_384)),
 });
 
@@ -227,12 +228,18 @@ const hostQuestion = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('heartbeat-disk'), path: longText, clusterName: shortText }),
   z.object({ kind: z.literal('migration-links'), node: shortText }),
   z.object({ kind: z.literal('reboot') }),
-  z.object({ kind: z.literal('precheck'), resources: z.array(precheckedResource).max(hostLimits.sightings) }),
+  z.object({
+    kind: z.literal('precheck'),
+    resources: z.array(precheckedResource).max(hostLimits.sightings),
+    sought: z.exactOptional(z.array(z.object({ sid, agent: shortText, parameters })).max(hostLimits.sightings)),
+    checked: z.exactOptional(sid),
+  }),
 ]);
 const sighting = z.object({
   about: shortText,
   problem: z.string().max(hostLimits.sightingCharacters).nullable(),
   effect: z.exactOptional(z.enum(['harm', 'failed-probe', 'obstacle', 'unprobed', 'slow'])),
+  copy: z.exactOptional(z.enum(['running', 'parts', 'none'])),
 });
 const inquiry = z.object({
   asked: z.exactOptional(z.object({ id: shortText, question: hostQuestion })),

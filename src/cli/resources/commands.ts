@@ -112,7 +112,7 @@ export function addResourceCommands(program: Command, finish: Finish): void {
   withResourceOptions(
     waitable(changing(program, 'add <resource> [name=value...]', 'add a resource and start it', maxTimeoutS)),
   )
-    .option('--node <node>', 'the node to start it on, if the rules allow it')
+    .option('--node <node>', 'the node whose copy is kept, or to start it on')
     .option('--source <node>', 'the node that has the VM or container, if several have one of that name')
     .addOption(flag('fix', 'fix what prevents it on the node that has it, such as autostart at boot'))
     .action(async (sid: string, pairs: readonly string[], given: ResourceArguments, command: Command) => {

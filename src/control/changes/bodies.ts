@@ -32,7 +32,7 @@ const resourceFields = {
 export const resourceAdd = z.strictObject({
   ...resourceFields,
   sid,
-  /** The node to start it on, if the rules allow that. */
+  /** The node whose running copy is kept, or else the one to start it on, if the rules allow that. */
   node: z.exactOptional(node),
   /** The node that has the VM or container, and so makes the change. Default: this one, or else the one that has it. */
   source: z.exactOptional(node),

@@ -3,7 +3,7 @@
 import { bindsToNode, firstRecord, sharingRemarks } from '../../agent/data/record.js';
 import { HoldfastError } from '../../core/errors.js';
 import { type Command, limits } from '../../core/state/cluster-state.js';
-import { siteOf } from '../../core/state/data-evidence.js';
+import { siteOf, wordsForDisk } from '../../core/state/data-evidence.js';
 import { awaitsMount, dependsOnOthers, presumedOn } from '../../core/state/disk-locations.js';
 import { list } from '../../core/text.js';
 import { serviceNamed } from '../known-names.js';
@@ -12,10 +12,31 @@ import { type ChangeContext, type PlannedChange, planned } from './planned-chang
 
 type Addition = Command & { type: 'resource-add' };
 
-/** The data is on this node's storage, unless the resource is added for another node. */
+/**
+ * Refuses to start a guest of this node on another one that cannot be shown to have its data. That node may have an old copy
+ * under the same path.
+ */
+export async function refuseOtherData({ checks, state, selfId }: ChangeContext, command: Addition): Promise<void> {
+  const { sid, nodeId, unsharedDisks } = command;
+  const other = nodeId === selfId ? undefined : state.nodes[nodeId ?? 0];
+  if (other === undefined || selfId === null || unsharedDisks !== 'refuse') return;
+  const located = (await checks.locateDisks(command)) ?? new Map();
+  const bound = firstRecord(command, located, siteOf(state, selfId)).find((each) => bindsToNode(each, command));
+  if (bound === undefined) return;
+  const cause = `${other.name} is not known to have ${wordsForDisk(bound)}, which ${bound.node} has on ${bound.storage}`;
+  const accept = `add it with --state stopped instead, and run 'holdfast data accept ${sid} ${other.name}'`;
+  const remedy = `leave out the node, or, if ${other.name} has the right data, ${accept}`;
+  throw new HoldfastError('HF_CONFLICT', `${sid} was not added, because ${cause}: ${remedy}`);
+}
+
+/**
+ * The data is on this node's storage, unless the resource is added for another node.
+ * @param isOwnGuest it is a guest of this node, so what this node has is its data wherever it starts
+ */
 export async function withDiskLocations(
   { checks, state, selfId }: ChangeContext,
   command: Addition,
+  isOwnGuest = false,
 ): Promise<{ readonly added: Addition; readonly unshared: readonly string[] }> {
   const located = await checks.locateDisks(command);
   if (located === null) return { added: command, unshared: [] };
@@ -32,7 +53,8 @@ export async function withDiskLocations(
   const diskLocations = [...located].flatMap(([path, found]) => {
     const isShared =
       found === null || awaitsMount(found, command) ? dependsOnOthers(command) : found.kind === 'network';
-    return isShared ? own.filter((each) => each.path === path) : presumedOn(other.nodeId, other.name, path);
+    const isHere = isOwnGuest && own.some((each) => each.path === path);
+    return isShared || isHere ? own.filter((each) => each.path === path) : presumedOn(other.nodeId, other.name, path);
   });
   return { added: { ...command, diskLocations: diskLocations.slice(0, limits.diskLocations) }, unshared };
 }

@@ -13,7 +13,7 @@ import { knownNode } from '../known-nodes.js';
 import { withClaims } from '../review/claims.js';
 import { review } from '../review/review.js';
 import type { ResourceAdd, ResourceOptions, ResourceSet } from './bodies.js';
-import { withDiskLocations } from './data.js';
+import { refuseOtherData, withDiskLocations } from './data.js';
 import { type ChangeContext, fulfilled, type PlannedChange, planned } from './planned-change.js';
 import { movedFor, stackedRequires } from './stacks.js';
 import { withTpm } from './tpm.js';
@@ -62,11 +62,15 @@ export async function planAdd(
   if (refusal?.ok === false) throw new HoldfastError(refusal.code, refusal.message);
   const wish = { fix: fix === true, isReal: context.isReal };
   const verdict = await review(context, command, { fixes: wish.fix });
+  // A guest that already runs on another node shows that its data is there.
+  const runsElsewhere = (verdict.found?.get(sid) ?? context.selfId) !== context.selfId;
+  const isOwnGuest = (definition !== '' || driver.listGuests !== undefined) && !runsElsewhere;
+  if (isOwnGuest) await refuseOtherData(context, command);
   const fixes = await fixFindings(verdict.fixes, wish);
   if (wish.isReal && fixes.length > 0) await context.checks.of(command);
   const { warnings, ...kept } = await fixFlaw(driver, resource, wish);
   const tpm = await withTpm(context, driver, { ...command, ...kept });
-  const { added, unshared } = await withDiskLocations(context, tpm.added);
+  const { added, unshared } = await withDiskLocations(context, tpm.added, isOwnGuest);
   const isAlone = context.state.electorate?.nodes.length === 1;
   const alone = isAlone ? [`${sid} cannot fail over, because there is no other node: see 'holdfast status'`] : [];
   const all = [...alone, ...fixes, ...unshared, ...warnings, ...tpm.warnings, ...verdict.warnings];

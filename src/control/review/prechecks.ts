@@ -10,7 +10,7 @@ import { guestAgentProbe } from '../../core/state/settings.js';
 import { hostLimits } from '../../wire/codec.js';
 import type { ChangeContext } from '../changes/planned-change.js';
 
-export interface HostAnswer extends Required<Omit<Sighting, 'about' | 'problem'>> {
+export interface HostAnswer extends Required<Pick<Sighting, 'effect'>> {
   readonly sid: string;
   readonly nodeId: number;
   readonly problem: string;
@@ -61,7 +61,7 @@ export async function askHostsAbout(
   members: readonly number[],
 ): Promise<HostAnswer[]> {
   const answers: HostAnswer[] = [];
-  for (const slice of slicesOf(resources)) {
+  for (const slice of slicesOf(resources, perQuestion)) {
     for (const [nodeId, sightings] of await repliesTo(context, slice)) {
       for (const { sid, replaced, targetId } of slice) {
         const found = sightings?.find(({ about }) => about === sid);
@@ -76,12 +76,13 @@ export async function askHostsAbout(
   return answers.filter(({ sid, effect }) => effect !== 'slow' && !(effect === 'unprobed' && slow.has(sid)));
 }
 
-function slicesOf(resources: readonly PrecheckedResource[]): PrecheckedResource[][] {
-  const slices: PrecheckedResource[][] = [];
+/** Divides resources among questions, each with no more than `most` and within the limit of a report. */
+export function slicesOf<Resource>(resources: readonly Resource[], most: number): Resource[][] {
+  const slices: Resource[][] = [];
   let characters = 0;
   for (const resource of resources) {
     const [last, size] = [slices.at(-1), JSON.stringify(resource).length];
-    const fits = last !== undefined && last.length < perQuestion && characters + size <= hostLimits.forwardedCharacters;
+    const fits = last !== undefined && last.length < most && characters + size <= hostLimits.forwardedCharacters;
     characters = size + (fits ? characters : 0);
     if (fits) last.push(resource);
     else slices.push([resource]);

@@ -4,7 +4,8 @@ import { HoldfastError } from '../../core/errors.js';
 import { typeOf } from '../../core/names.js';
 import { list } from '../../core/text.js';
 import { hostLimits } from '../../wire/codec.js';
-import { partsIn, type Scene } from './scene.js';
+import { type HostCopy, keepOneCopy } from './adoption.js';
+import { eachPart, partsIn, type Scene } from './scene.js';
 
 export async function reviewVms(scene: Scene): Promise<void> {
   scene.warn(...understatedSizes(scene));
@@ -24,9 +25,11 @@ export async function reviewVms(scene: Scene): Promise<void> {
         (sightings ?? []).flatMap(({ about, problem }) => (about === part.sid ? { node, disk: problem } : [])),
       );
       const [other] = seen;
-      const hostName = seen.find(({ disk }) => disk === null)?.node;
-      const host = Object.values(scene.state.nodes).find(({ name }) => name === hostName);
-      if (host !== undefined) scene.found.set(part.sid, host.nodeId);
+      const copies = replies.map(({ node, sightings }): HostCopy => {
+        const runs = seen.some((each) => each.node === node && each.disk === null);
+        return { node, copy: sightings === null ? undefined : runs ? 'running' : 'none' };
+      });
+      await eachPart(scene, [part], async () => keepOneCopy(scene, part, copies));
       // A VM that runs with these disks proves all other definitions outdated.
       if (other === undefined || seen.some(({ disk }) => disk === null)) continue;
       const cause = `${other.node} defines it with another disk, ${other.disk}, so it might start from old data`;

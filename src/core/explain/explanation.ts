@@ -15,7 +15,7 @@ import {
   whyUnknown,
 } from '../manager/planner/start-gate.js';
 import { Round } from '../manager/round.js';
-import { whyNotFound } from '../manager/services/adoption.js';
+import { whyNoCopyIsKept, whyNotFound } from '../manager/services/adoption.js';
 import { awaitsItsNode } from '../manager/services/cluster-start.js';
 import { nextMove } from '../manager/services/moves.js';
 import { isKnownToBeStopped } from '../manager/services/probes.js';
@@ -246,6 +246,8 @@ function whyNotStarted(resource: ServiceRecord, round: Round): string | null {
   const { state, unheard, electorate } = round.input;
   if (state.disarm !== null) return `the cluster is ${state.disarm.phase}`;
   if (unheard.size > 0) return 'some nodes have not reported yet';
+  const undecided = whyNoCopyIsKept(resource, round);
+  if (undecided !== null) return undecided;
   const strayOn = round.strays.get(resource.sid);
   if (strayOn !== undefined && isKnownToBeStopped(resource, round))
     return `it is already running on ${round.nameOf(strayOn)}, which ${awaitsReboot(strayOn, round) ? 'was declared fenced and cannot take it: stop it there' : 'is not protected yet'}`;

@@ -23,7 +23,9 @@ export interface DuplicateMemory {
 
 export interface Stray {
   nextProbeMs: number;
-  /** The operator has been alerted, and heartbeats list it. */
+  /** It ran before the resource was added, and the addition has chosen another copy. So its stop is no incident. */
+  isExpected: boolean;
+  /** The operator has been told, and heartbeats list it. */
   isReported: boolean;
   /** It has been proved to be a second copy. */
   isDuplicate: boolean;

@@ -110,10 +110,18 @@ function isElsewhere(lrm: Lrm, resource: ServiceRecord | undefined): boolean {
   return isHeld && resource.nodeId !== lrm.selfId && resource.targetId !== lrm.selfId;
 }
 
-function strayOf({ duplicates }: Lrm, sid: string): Stray {
+/** True if an addition has chosen the copy on another node. Two copies of a guest have probably written to one disk. */
+function isPassedOver({ selfId }: Lrm, resource: ServiceRecord | undefined): boolean {
+  if (resource?.state !== 'request_start' || resource.hasRun || resource.bootId === null) return false;
+  return resource.nodeId !== selfId && !['vm', 'ct'].includes(typeOf(resource.sid));
+}
+
+function strayOf(lrm: Lrm, sid: string): Stray {
+  const { duplicates, state } = lrm;
   const known = duplicates.strays.get(sid);
   if (known !== undefined) return known;
-  const stray = { nextProbeMs: 0, isReported: false, isDuplicate: false, sighting: null, failure: null };
+  const isExpected = isPassedOver(lrm, state?.services[sid]);
+  const stray = { nextProbeMs: 0, isExpected, isReported: false, isDuplicate: false, sighting: null, failure: null };
   duplicates.strays.set(sid, stray);
   return stray;
 }
@@ -129,6 +137,11 @@ function followStray(lrm: Lrm, state: ClusterState, sid: string, stray: Stray, n
   if (isMine(lrm, resource) || isIncoming(lrm, resource) || local.operationId !== null) return;
   const isHeld = isElsewhere(lrm, resource);
   if (stray.sighting !== null && !(isHeld && isCurrent(stray.sighting, resource, nowMs))) {
+    // Its stop is overdue, so the operator is alerted after all.
+    if (stray.isExpected && nowMs - stray.sighting.atMs >= sightingMs) {
+      stray.isExpected = false;
+      stray.isReported = false;
+    }
     stray.sighting = null;
     stray.nextProbeMs = 0;
     noteChange(lrm);
@@ -138,8 +151,9 @@ function followStray(lrm: Lrm, state: ClusterState, sid: string, stray: Stray, n
     // Another attempt needs another confirmation.
     stray.sighting = null;
     lrm.duplicates.operations.set(lrm.nextOperationId, resource.uid);
-    // A forced stop, because a guest that shuts down cleanly writes more to the shared disk.
-    begin(lrm, local, resource, 'stop', effects, 0);
+    // A forced stop, because a guest that shuts down cleanly writes more to the shared disk. A service that was merely
+    // installed here too gets its usual time.
+    begin(lrm, local, resource, 'stop', effects, stray.isExpected ? null : 0);
     noteChange(lrm);
     return;
   }
@@ -295,11 +309,11 @@ export function afterProbe(
     return;
   }
   stray.sighting ??= { id: operationId, uid, atMs: nowMs, phase: 'seen', firstProofId: 0 };
-  if (!stray.isReported) announce(lrm, sid, 'found', effects);
+  if (!stray.isReported) announce(lrm, sid, stray, 'found', effects);
   stray.isReported = true;
   if (stray.sighting.phase !== 'confirmed' || operationId < stray.sighting.firstProofId) return;
   stray.sighting.phase = 'proved';
-  if (!stray.isDuplicate) announce(lrm, sid, 'proved', effects);
+  if (!stray.isDuplicate) announce(lrm, sid, stray, 'proved', effects);
   stray.isDuplicate = true;
 }
 
@@ -332,11 +346,16 @@ function forget(lrm: Lrm, sid: string, update: DuplicateUpdate, effects: Effect[
   lrm.duplicates.strays.delete(sid);
   if (stray?.isReported !== true) return;
   noteChange(lrm);
-  announce(lrm, sid, update, effects);
+  announce(lrm, sid, stray, update, effects);
 }
 
-function announce({ state }: Lrm, sid: string, duplicate: DuplicateUpdate, effects: Effect[]): void {
+function announce({ state }: Lrm, sid: string, stray: Stray, duplicate: DuplicateUpdate, effects: Effect[]): void {
   const owner = state?.nodes[state.services[sid]?.nodeId ?? 0]?.name ?? 'another node';
+  if (stray.isExpected) {
+    const text = `the copy of ${sid} on this node was stopped, because its addition has kept that on ${owner}`;
+    if (duplicate === 'stopped') notice(effects, 'service', 'info', text, { sid });
+    return;
+  }
   const texts: Readonly<Record<DuplicateUpdate, string>> = {
     found: `${sid} is running on this node, but is assigned to ${owner}: this copy will be stopped if ${owner} confirms its own`,
     proved: `${sid} is running both on ${owner} and on this node: stopping the copy on this node`,

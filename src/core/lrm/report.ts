@@ -175,10 +175,11 @@ export function duplicatesOf({ duplicates }: Lrm): Pick<LrmReport, 'copies' | 'c
   if (duplicates.strays.size === 0 && duplicates.rivals.size === 0) return {};
   const copies = [...duplicates.strays]
     .filter(([, { isReported }]) => isReported)
-    .map(([sid, { sighting, isDuplicate, failure }]) => ({
+    .map(([sid, { sighting, isDuplicate, isExpected, failure }]) => ({
       sid,
       ...(sighting === null ? {} : { uid: sighting.uid, sighting: sighting.id }),
       ...(isDuplicate ? { isDuplicate } : {}),
+      ...(isExpected ? { isExpected } : {}),
       ...(failure === null ? {} : { failure }),
     }));
   const confirmed = [...duplicates.rivals.values()]

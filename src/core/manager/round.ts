@@ -13,6 +13,7 @@ import { provedDead, unmanagedIsGone } from '../state/cluster-state.js';
 import { type Findings, lostRequirement } from '../state/dependencies.js';
 import { nodeName } from '../state/electorate.js';
 import { isHeldForReboot } from '../state/rolling-reboot.js';
+import { mayRun } from '../state/service-states.js';
 import { awaitedDependant, isStoppable } from '../state/stop-order.js';
 import { isOutgoing, Removals } from '../state/workloads.js';
 import { type ManagerInput, pendingOf, resourcesOf } from './input.js';
@@ -30,8 +31,10 @@ export class Round {
   readonly toReset: Unstoppable | null;
   /** The boots of the nodes in normal operation, by node id. */
   readonly steadyBoots = new Map<number, string>();
-  /** Resources that run, or have left parts, on a node that does not own them, each with the first such node. */
+  /** Resources that run, or have left parts, on a node that does not own them, each with one such node. */
   readonly strays = new Map<string, number>();
+  /** The strays that run on several nodes, with all of those. */
+  readonly severalCopies = new Map<string, readonly number[]>();
   readonly remains = new Map<string, number>();
   /** The members' answers to the manager's requests, by node and resource. */
   readonly answers = new Map<number, ReadonlyMap<string, LrmResult>>();
@@ -92,7 +95,7 @@ export class Round {
   }
 
   #noteReport(nodeId: number, { bootId, lrm }: Heartbeat): void {
-    for (const sid of lrm.strays) if (!this.strays.has(sid)) this.strays.set(sid, nodeId);
+    for (const sid of lrm.strays) this.#noteStray(sid, nodeId);
     for (const sid of lrm.remains ?? []) if (!this.remains.has(sid)) this.remains.set(sid, nodeId);
     this.probedThrough = Math.min(this.probedThrough, lrm.probedThrough);
     this.lookedThrough = Math.min(this.lookedThrough, lrm.lookedThrough ?? Number.POSITIVE_INFINITY);
@@ -108,6 +111,15 @@ export class Round {
     const isCurrent = node?.state === 'online' && node.bootId === bootId && !provedDead(this.state, nodeId, bootId);
     const staysUp = lrm.mode === 'active' && !lrm.leaving && this.toReset?.nodeId !== nodeId;
     if (isCurrent && staysUp) this.steadyBoots.set(nodeId, bootId);
+  }
+
+  /** Of several copies, the one on the resource's own node counts. An addition names the one to keep in that way. */
+  #noteStray(sid: string, nodeId: number): void {
+    const [earlier, resource] = [this.strays.get(sid), this.state.services[sid]];
+    if (earlier === nodeId) return;
+    if (earlier !== undefined) this.severalCopies.set(sid, [...(this.severalCopies.get(sid) ?? [earlier]), nodeId]);
+    const isChosen = resource?.nodeId === nodeId && !mayRun(resource.state);
+    if (earlier === undefined || isChosen) this.strays.set(sid, nodeId);
   }
 
   #noteStart(sid: string): void {

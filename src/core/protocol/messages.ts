@@ -93,6 +93,8 @@ export interface ForeignCopy {
   readonly uid?: number;
   /** It has been proved to be a second copy. */
   readonly isDuplicate?: true;
+  /** It ran before the resource was added, and the addition has chosen another copy. */
+  readonly isExpected?: true;
   /** Why the last attempt to stop it failed. */
   readonly failure?: string;
 }
@@ -378,7 +380,20 @@ export type HostQuestion =
   | { readonly kind: 'migration-links'; readonly node: string }
   /** Each node tests its connections for live migration, and says whether it needs a reboot and which hooks it has. */
   | { readonly kind: 'reboot' }
-  | { readonly kind: 'precheck'; readonly resources: readonly PrecheckedResource[] };
+  | PrecheckQuestion;
+
+/** It has only one of its three parts. Agents of version 6 ignore the optional ones, and reply with no sighting. */
+export interface PrecheckQuestion {
+  readonly kind: 'precheck';
+  readonly resources: readonly PrecheckedResource[];
+  /** Each host says whether it is already running these. */
+  readonly sought?: readonly SoughtResource[];
+  /** Each host checks this managed resource now. The report that carries its reply has the obstacles. */
+  readonly checked?: string;
+}
+
+/** A resource that is about to be added. */
+export type SoughtResource = Pick<PrecheckedResource, 'sid' | 'agent' | 'parameters'>;
 
 /** A resource as a change would leave it. */
 export interface PrecheckedResource {
@@ -424,6 +439,8 @@ export interface Sighting {
    * `slow`: its monitor takes longer than a precheck may even where it runs well, so `unprobed` means nothing.
    */
   readonly effect?: 'harm' | 'failed-probe' | 'obstacle' | 'unprobed' | 'slow';
+  /** Only for a sought resource. `parts`: it has failed on this host, which has to stop what is left. */
+  readonly copy?: 'running' | 'parts' | 'none';
 }
 
 export interface HostReport {

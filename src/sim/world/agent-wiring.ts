@@ -2,7 +2,7 @@
 
 import { Inquiries } from '../../agent/inquiries.js';
 import type { AgentPorts } from '../../agent/ports.js';
-import { precheckHere } from '../../agent/prechecks.js';
+import { precheckAnswers } from '../../agent/prechecks.js';
 import { surveyHere } from '../../agent/rolling-reboot/survey.js';
 import { type HostAccess, noHosts } from '../../control/changes/planned-change.js';
 import { blankRecord } from '../../core/log/log.js';
@@ -105,6 +105,15 @@ export class AgentWiring {
     if (disk === null || this.#diskProcess?.disk === disk) return disk && this.#diskProcess;
     const isPlugged = (): boolean => !this.#host.corosync.unplugged && pulseDisk() === disk;
     return new SimDiskProcess({ timeline: this.#inside.timers, random, disk, nodeId: this.#host.nodeId, isPlugged });
+  }
+
+  /** False if no simulated host has anything to say. The question would only shift the timing of the run. */
+  #isWorthAsking(question: HostQuestion): boolean {
+    if (question.kind !== 'precheck') return question.kind === 'reboot';
+    const { resources, invariants, nodeById } = this.#world;
+    if (question.checked !== undefined) return resources.hasChecks;
+    const nodes = Object.values(invariants.oracle.nodes).flatMap(({ nodeId }) => nodeById(nodeId) ?? []);
+    return question.sought?.some(({ sid }) => nodes.some(({ running }) => running.has(sid))) ?? true;
   }
 
   newProcess(): Process {
@@ -232,20 +241,21 @@ export class AgentWiring {
       reboot: () => inBoot(systemdMs, () => this.#host.rebootForAgent()),
       tell: (what) => this.#world.onRollingReboot({ nodeId, bootId, what }),
     });
+    const precheck = precheckAnswers({
+      drivers,
+      clock: inLoop,
+      self: () => ({ selfId: nodeId, isWitness: this.#host.options.isWitness === true }),
+      services: () => this.#host.agent?.node.log.committed.services ?? {},
+      check: async (resource) => (await this.#host.agent?.checks.of(resource)) ?? [],
+    });
     const examine = async (question: HostQuestion) => {
       this.#world.settle();
       if (question.kind === 'reboot') return surveyHere(rebootHost, this.#host.name, inLoop);
-      return question.kind === 'precheck'
-        ? precheckHere(drivers, question.resources, {
-            selfId: nodeId,
-            isWitness: this.#host.options.isWitness === true,
-          })
-        : [];
+      return question.kind === 'precheck' ? precheck(question) : [];
     };
     const inquiries = new Inquiries({ clock: inLoop, incarnation: `${bootId}.${this.#agentStarts}`, examine });
-    // No simulated host has anything to say to the other questions.
     const askHosts: HostAccess['askHosts'] = async (question) =>
-      question.kind === 'precheck' || question.kind === 'reboot' ? inquiries.ask(question) : [];
+      this.#isWorthAsking(question) ? inquiries.ask(question) : [];
     this.#host.hosts = { ...noHosts, askHosts };
     const { wallMs } = inLoop;
     const store = new SimStore({

@@ -237,8 +237,19 @@ t.test('a VM with a local disk is not started from a copy while its node is down
   t.equal(refusalOn(3, 'vm:a'), null);
   t.match((await cluster.holdfast('export')).stdout, /^node = "node3"$/m);
 
-  t.match(await cluster.holdfast('add', 'vm:b', '--node', 'node3', '--state', 'stopped'), { exitCode: 0 });
-  t.match(refusalOn(1, 'vm:b'), /node3 has yet to record/, "as with 'add'");
+  const add = (sid: string, ...more: string[]) => cluster.holdfast('add', sid, '--node', 'node2', ...more);
+  for (const more of [[], ['--dry-run'], ['--state', 'stopped']])
+    t.match(
+      await add('vm:b', ...more),
+      { exitCode: 3, stderr: /node2 is not known to have its disk .*'holdfast data accept vm:b node2'/s },
+      "'add' takes the definition from this node, and so the data",
+    );
+  const lun = { ...here, kind: 'device', storage: 'a LUN', id: 'wwid:1', inode: '' } as const;
+  Object.assign(world.node('node1').agent?.checks ?? {}, { locateDisks: async () => new Map([[lun.path, lun]]) });
+  t.match(await add('vm:b', '--state', 'stopped'), { exitCode: 0 });
+  const onOtherLun = new Map([[lun.path, { ...lun, id: 'wwid:2' }]]);
+  const refusal = dataRefusal(world.state.services['vm:b'] ?? { sid: '' }, onOtherLun, siteOf(world.state, 2));
+  t.match(refusal?.text, /is on other storage/, 'the chosen node has to have the same LUN');
 });
 
 t.test('a password in migrate-uri is refused, and not repeated', async (t) => {

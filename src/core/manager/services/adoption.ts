@@ -1,13 +1,15 @@
 /**
- * Tracks down a resource that has vanished from its node, as a VM does after `virsh migrate`.
+ * Tracks down a resource that has vanished from its node, as a VM does after `virsh migrate`, and says when a new one has
+ * too many copies to adopt any.
  *
- * If another node reports it as a stray, the log records the migration after the fact, and that node adopts it.
- * Otherwise it goes through `request_stop` to `request_start`, in which every node probes it before any starts it. The
- * log records that it has vanished, because its old node may fail meanwhile.
+ * If another node reports a vanished one as a stray, the log records the migration after the fact, and that node
+ * adopts it. Otherwise it goes through `request_stop` to `request_start`, in which every node probes it before any starts
+ * it. The log records that it has vanished, because its old node may fail meanwhile.
  */
 
 import { sometimes } from '../../marks.js';
 import { type Command, provedDead, type ServiceMemo, type ServiceRecord } from '../../state/cluster-state.js';
+import { isNew } from '../../state/workloads.js';
 import { list } from '../../text.js';
 import { isWanted } from '../input.js';
 import type { Round } from '../round.js';
@@ -59,6 +61,17 @@ export function whyNotFound(resource: ServiceRecord, round: Round): string | nul
     lost === undefined ? '' : `if ${lost.name} is powered off, run 'holdfast confirm-off ${lost.name}'; otherwise `;
   const remedy = `${ifOff}start the agent there, or make sure that the resource is not running there and run 'holdfast stop ${resource.sid}' and 'holdfast start ${resource.sid}'`;
   return `it may have been migrated to ${list(unasked.map(({ name }) => name))}, where it cannot be probed: ${remedy}`;
+}
+
+/**
+ * Returns why none of the copies of a new resource is adopted, as a clause; null if one may be. The others would be stopped,
+ * and nothing shows which of them is in production.
+ */
+export function whyNoCopyIsKept(resource: ServiceRecord, round: Round): string | null {
+  const nodeIds = round.severalCopies.get(resource.sid);
+  if (nodeIds === undefined || !isNew(round.state, resource) || nodeIds.includes(resource.nodeId ?? 0)) return null;
+  const names = nodeIds.map((nodeId) => round.nameOf(nodeId)).sort();
+  return `it is already running on ${list(names)}: stop all copies but the right one, which is then adopted`;
 }
 
 /** Returns what the next transition has to record, if the resource's node has reported that it has vanished. */

@@ -24,7 +24,7 @@ import {
   isToBeIgnored,
   transition,
 } from '../transitions.js';
-import { afterVanishing, awaitArrival, vanishedFrom, vanishingOf } from './adoption.js';
+import { afterVanishing, awaitArrival, vanishedFrom, vanishingOf, whyNoCopyIsKept } from './adoption.js';
 import { awaitsItsNode } from './cluster-start.js';
 import { leaveAfterCrashes } from './crashes.js';
 import { afterFailedStart, whileInError } from './failures.js';
@@ -160,6 +160,7 @@ export function startIntent(resource: ServiceRecord, round: Round): Intent {
 /** Assigns a stray to the node on which it runs, once that is protected. Before, it could be lost and keep running it. */
 function adopt(resource: ServiceRecord, nodeId: number, round: Round): Command | null {
   if (!round.isProtected(nodeId)) return noteFound(resource, nodeId, round);
+  if (whyNoCopyIsKept(resource, round) !== null) return null;
   return assignment(resource, round, nodeId, foundOn(nodeId, round));
 }
 
@@ -168,6 +169,8 @@ function noteFound(resource: ServiceRecord, nodeId: number, round: Round): Comma
   const node = round.nodeOf(nodeId);
   const isNoted = resource.nodeId === nodeId && resource.bootId === node?.bootId;
   const isUp = node?.state === 'online' || awaitsReboot(nodeId, round);
+  // The note would choose among them.
+  if (whyNoCopyIsKept(resource, round) !== null) return null;
   if (isNoted || !isUp || !isKnownToBeStopped(resource, round)) return null;
   return { type: 'service-found', sid: resource.sid, expectUid: resource.uid, nodeId };
 }
