@@ -24,6 +24,28 @@ export function startSecondCopy(world: World, node: SimNode, sid: string): void 
   node.setRunning(sid, true);
 }
 
+/** Starts a resource that Holdfast does not know on all these nodes, as the installation of a package does. */
+export function install(world: World, nodes: readonly SimNode[], sid: string): void {
+  if (world.state.services[sid] !== undefined || world.resources.installed.has(sid)) return;
+  world.resources.installed.add(sid);
+  for (const node of nodes) if (isQuiet(world, node, sid)) node.setRunning(sid, true);
+}
+
+/** Returns the nodes that still run the copy of their installation, although the log does not name them. */
+export function installedCopies(world: World, sid: string): SimNode[] {
+  const ownerId = world.state.services[sid]?.nodeId;
+  const nodes = world.resources.installed.has(sid) ? world.where(sid) : [];
+  return nodes.filter(({ nodeId, runningByHand }) => nodeId !== ownerId && runningByHand.has(sid));
+}
+
+/** Holdfast waits for the user to choose among copies of which it has adopted none. */
+export function stopUnchosenCopies(world: World): void {
+  for (const sid of world.resources.installed) {
+    if (world.state.services[sid]?.state === 'started') continue;
+    for (const node of installedCopies(world, sid).slice(1)) node.setRunning(sid, false);
+  }
+}
+
 /** `virsh migrate` to that node. Null: the VM is destroyed, and libvirt forgets why it is off. */
 export function vanish(world: World, target: SimNode | null, sid: string): void {
   const owner = sid.startsWith('vm:') ? ownerOf(world, target, sid) : null;

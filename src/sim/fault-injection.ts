@@ -7,7 +7,16 @@ import { bytesPerMiB } from '../core/state/load.js';
 import { hasBoundedProbeWait } from '../core/state/probes.js';
 import { tpmClaimUidOf } from '../core/state/tpm.js';
 import { protocolVersion } from '../core/versions.js';
-import { die, leaveParts, startByHand, startSecondCopy, swapDisk, vanish } from './by-hand.js';
+import {
+  die,
+  install,
+  leaveParts,
+  startByHand,
+  startSecondCopy,
+  stopUnchosenCopies,
+  swapDisk,
+  vanish,
+} from './by-hand.js';
 import { bmcBehaviours, diskBehaviours, type Fault, newNameOf, nodesIn, type ResourceFaultKind } from './faults.js';
 import { matesOf } from './invariants/eligibility.js';
 import { divergedGroup } from './invariants/invariants.js';
@@ -159,6 +168,13 @@ export class FaultInjection {
         break;
       case 'second-copy':
         startSecondCopy(world, world.node(fault.on), fault.sid);
+        break;
+      case 'installed':
+        install(
+          world,
+          fault.on.map((nodeId) => world.node(nodeId)),
+          fault.sid,
+        );
         break;
       case 'vanish':
         this.#died.add(fault.sid);
@@ -600,6 +616,7 @@ export class FaultInjection {
     }
     for (const node of world.nodes) this.#putRight(node);
     for (const node of world.replaced) node.powerOff();
+    stopUnchosenCopies(world);
     const votes = new Map(Object.entries(this.#votes).map(([nodeId, each]) => [Number(nodeId), each]));
     const nodes = world.nodeList(
       world.nodes.map(({ name }) => name),

@@ -137,6 +137,8 @@ export type Fault =
   | { readonly kind: 'by-hand'; readonly node: number; readonly sid: string }
   /** A user starts the resource there although Holdfast runs it on another node. */
   | { readonly kind: 'second-copy'; readonly on: number; readonly sid: string }
+  /** A package is installed on these nodes, and starts its service on each. Happens only before the resource is added. */
+  | { readonly kind: 'installed'; readonly on: readonly number[]; readonly sid: string }
   /** A user migrates the VM there with `virsh`. Null: it is off, and libvirt does not know why. */
   | { readonly kind: 'vanish'; readonly on: number | null; readonly sid: string }
   /** The resource uses this many cores, and this share of its configured memory. */

@@ -50,6 +50,8 @@ export function describeFault(fault: Fault): string {
       return `${fault.sid} is started on node${fault.node} by hand`;
     case 'second-copy':
       return `a second copy of ${fault.sid} is started on node${fault.on} by hand`;
+    case 'installed':
+      return `${fault.sid} is installed and started on ${fault.on.map((nodeId) => `node${nodeId}`).join(' ')}`;
     case 'vanish':
       return `${fault.sid} ${fault.on === null ? 'vanishes' : `is migrated to node${fault.on} by hand`}`;
     case 'load':

@@ -93,6 +93,12 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
     code: 'return isDeferred ? withPendingChange(',
     replacement: 'return false ? withPendingChange(',
   },
+  'first-copy-is-kept': {
+    flaw: 'Of several copies of a new resource, the manager adopts the one that it hears of first.',
+    file: 'src/core/manager/round.ts',
+    code: 'if (earlier === undefined || isChosen) this.strays.set(sid, nodeId);',
+    replacement: 'if (earlier === undefined) this.strays.set(sid, nodeId);',
+  },
   'thaws-unprobed': {
     flaw: 'A frozen resource starts again without probes, although it may have been started manually meanwhile.',
     file: 'src/core/manager/services/services.ts',

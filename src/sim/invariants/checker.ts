@@ -2,6 +2,7 @@
 
 import type { Entry, Message } from '../../core/protocol/messages.js';
 import type { ApplyResult, ServiceRecord } from '../../core/state/cluster-state.js';
+import { installedCopies } from '../by-hand.js';
 import type { FaultInjection } from '../fault-injection.js';
 import type { Fault } from '../faults.js';
 import type { SimIncidents } from '../world/incidents.js';
@@ -24,6 +25,7 @@ import { DoubleRunChecker } from './rules/double-runs.js';
 import { EvacuationChecker } from './rules/evacuations.js';
 import { FailoverChecker } from './rules/failover.js';
 import { PowerChecker } from './rules/fence-devices.js';
+import { KeptCopyChecker } from './rules/kept-copies.js';
 import { LostChangeChecker } from './rules/lost-changes.js';
 import { MemoryOrderChecker } from './rules/memory-order.js';
 import type { RulesInForce } from './rules/placement.js';
@@ -78,6 +80,7 @@ export class Checker {
   readonly #targets: TargetChecker;
   readonly #data: DataChecker;
   readonly #claims: ClaimChecker;
+  readonly #keptCopies: KeptCopyChecker;
   readonly #restarts: RestartChecker;
   readonly #backOff: BackOffChecker;
   readonly #memoryOrder: MemoryOrderChecker;
@@ -124,6 +127,7 @@ export class Checker {
     this.#doubleRuns = new DoubleRunChecker(world, conditions, verdict, incidents, (sid) => this.pleasOf(sid));
     this.#data = new DataChecker(world, verdict, (sid) => this.pleasOf(sid));
     this.#claims = new ClaimChecker(world, verdict, (sid) => this.pleasOf(sid));
+    this.#keptCopies = new KeptCopyChecker(world, verdict, (sid) => this.pleasOf(sid));
     this.#restarts = new RestartChecker(world, conditions, verdict, incidents);
     this.#backOff = new BackOffChecker(world, verdict);
     this.#memoryOrder = new MemoryOrderChecker(world, conditions, verdict, failedMs);
@@ -160,6 +164,7 @@ export class Checker {
     this.#checkOutages();
     this.#backOff.noteFault(fault);
     this.#restarts.noteFault(fault);
+    this.#keptCopies.noteFault(fault);
     this.power.noteFault(fault);
     this.#doubleRuns.noteFault(fault);
     this.changes.watchDisks();
@@ -179,10 +184,12 @@ export class Checker {
 
   noteViolation({ rule, text, sids = [] }: Violation): void {
     const areAll = (holds: (sid: string) => boolean): boolean => sids.length > 0 && sids.every(holds);
+    const isStartedTwice = (sid: string): boolean =>
+      this.#world.resources.secondCopies.has(sid) || installedCopies(this.#world, sid).length > 0;
     this.#noteSplit();
     this.verdict.alarm(rule, text, {
       'lying-resource': brokenByLies.has(rule) && areAll((sid) => this.#lies.has(sid)),
-      'started-twice': rule === 'runs-twice' && areAll((sid) => this.#world.resources.secondCopies.has(sid)),
+      'started-twice': rule === 'runs-twice' && areAll(isStartedTwice),
       'started-unseen': rule === 'runs-twice' && areAll((sid) => this.#unseen.has(sid)),
     });
   }
@@ -219,6 +226,7 @@ export class Checker {
     this.#data.noteCommit(entry);
     this.#claims.noteCommit(entry);
     this.#resets.noteCommit(entry);
+    this.#keptCopies.noteCommit(entry);
     this.#unseen.noteCommit(entry, before);
     if (command.type === 'service-state' && Object.keys(state.rules).length > 0)
       this.verdict.exercised.add('rule-broken');

@@ -12,6 +12,8 @@ const fuzzRules = [
   'wrong-data',
   /** Two resources write to one disk on different nodes, or an addition that asks for that was accepted. */
   'two-writers',
+  /** Of several copies of a new resource, another one was adopted than the user has chosen. */
+  'wrong-copy',
   /** A VM was started without its last edit, and no operator has accepted that. */
   'older-definition',
   /** A resource was started without what it requires, or that was stopped while it ran. */

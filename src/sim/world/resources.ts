@@ -96,6 +96,8 @@ export class SimResources {
   readonly traces = new Map<string, 'vanished' | 'rebooting' | 'parts'>();
   /** The boots on which a user has started a second copy. An entry ends with its copy. */
   readonly secondCopies = new Map<string, string>();
+  /** The resources that were started on several nodes before they were added. */
+  readonly installed = new Set<string>();
   readonly traits = new Map<string, Traits>();
   /** When each resource with a health probe was last started, and from when on a start leaves it broken. */
   readonly #startedMs = new Map<string, number>();

@@ -70,6 +70,21 @@ export function pulledFromUnder(scene: Scene): TimedFault[] {
   ];
 }
 
+/** A service runs on several nodes, as Debian leaves it, and is then added. Some nodes are slow to say so. */
+export function installedEverywhere(scene: Scene): TimedFault[] {
+  const { random, nodeIds, node, other } = scene;
+  const sid = oneOf(random, 'ocf:324', 'ct:324');
+  const on = nodeIds.filter(() => random.chance(0.8));
+  const body = { sid, agent: 'sim', ...(random.chance(0.6) && { node: `node${node}` }) };
+  const slow = { kind: 'resource-behaves', sid, how: 'slow', rate: 0.5, seed: random.int(1, 1_000_000) } as const;
+  return [
+    ...at(0, { kind: 'installed', on, sid }),
+    ...(random.chance(0.3) ? [...at(500, slow), ...at(3_000, { ...slow, how: 'well' })] : []),
+    ...at(1_000, { kind: 'request', node: other, path: '/v1/resources', name: '', body }),
+    ...(random.chance(0.3) ? mishap(scene, anyNode(scene), random.int(500, 3_000)) : []),
+  ];
+}
+
 export function secondCopy(scene: Scene): TimedFault[] {
   const { random, node, other } = scene;
   const sid = oneOf(random, 'vm:323', 'ct:323', 'ocf:323');
