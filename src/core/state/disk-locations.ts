@@ -34,7 +34,8 @@ export interface DiskLocation {
    */
   readonly inode: string;
   /**
-   * The ids of what it is built on: the disks below a volume, an array or a file system, or the address of a file server.
+   * The ids of what it is built on: the disks below a volume, an array or a file system, the pool of a ZFS dataset, the
+   * address of a file server, or a `clusterBackend`.
    * Cloned nodes have the same `id` for their own volumes. An empty one stands for a disk without an id. Absent if
    * there are none, and before cluster version 6.
    */
@@ -160,10 +161,22 @@ function compareOnItsNode(recorded: DiskLocation, found: DiskLocation): Sameness
 
 /** At least one of them is a network file system. */
 function compareExports(recorded: DiskLocation, found: DiskLocation): Sameness {
-  if (recorded.id === found.id || shareBackend(recorded, found)) return 'same';
+  if (shareBackend(recorded, found)) return 'same';
+  // The id of a cluster file system has only the name of its device, which another LUN may have.
+  if (deviceSchemesOf(recorded).some((scheme) => deviceSchemesOf(found).includes(scheme))) return 'different';
+  if (recorded.id === found.id) return 'same';
   if (recorded.kind === 'device' || found.kind === 'device') return 'different';
   // A server can have several addresses, and a node can be the server.
   return mayHaveSameInode(recorded, found) ? 'unknown' : 'different';
+}
+
+/** Stands for a directory of a cluster file system. @param deviceId as in `DiskLocation` */
+export function clusterBackend(deviceId: string, directory: string): string {
+  return `cluster:${deviceId} ${directory}`;
+}
+
+function deviceSchemesOf({ backends = [] }: DiskLocation): string[] {
+  return backends.flatMap((each) => /^cluster:(\w+):/.exec(each)?.[1] ?? []);
 }
 
 function compareIds({ id }: DiskLocation, { id: other }: DiskLocation): Sameness {

@@ -44,8 +44,9 @@ export async function backendsOf(numbers: readonly string[], root: string): Prom
 
 async function diskIdsOf(partitionOrDisk: string, root: string): Promise<string[]> {
   const folder = await wholeDiskOf(partitionOrDisk);
-  // The disk below DRBD is local, but its data is not.
-  if (basename(folder).startsWith('drbd')) return ['drbd'];
+  // The disk below DRBD is local, but its data is not. Its minor number may differ between nodes, so the first id is
+  // the one that they have in common.
+  if (basename(folder).startsWith('drbd')) return ['drbd', `drbd:/dev/${basename(folder)}`];
   const [id, slaves] = [await idOf(folder, root), await slavesOf(folder)];
   const below = (await Promise.all(slaves.map((slave) => diskIdsOf(slave, root)))).flat();
   // Its paths come and go, and another node may use one of them directly.

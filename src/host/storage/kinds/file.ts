@@ -7,12 +7,14 @@ import type { Question } from '../../health/storage-monitor.js';
 import { idOfMount } from '../../heartbeat-disk/shared-storage.js';
 import { isReadOnly, type Mount } from '../../os/mounts.js';
 import { BlockStacks } from '../block-stack.js';
+import { backendsOfClustered, backendsOfDataset } from '../file-systems.js';
 import { PathVolume } from '../path-volume.js';
 import type { InspectedPath } from '../paths.js';
 import type { Identity, Monitoring, StorageHost, StorageKind, Volume, WatchedDisk } from '../volume.js';
 
 /** All clients of these file systems see the server's inode numbers. */
 const withSharedInodes = ['nfs', 'nfs4', 'ceph', 'fuse.glusterfs', 'gfs2', 'ocfs2', 'lustre', 'gpfs'];
+const clusterTypes = ['gfs2', 'ocfs2'];
 const networkTypes = [...withSharedInodes, 'cifs', 'smb3'];
 const localTypes = ['ext2', 'ext3', 'ext4', 'xfs', 'btrfs', 'zfs', 'f2fs', 'jfs', 'bcachefs', 'tmpfs', 'overlay'];
 /** For a server that does not say when it drops a silent client. CephFS does so after this time. */
@@ -64,7 +66,10 @@ export class FileVolume extends PathVolume {
     const { type, point, number } = mount;
     if (networkTypes.includes(type)) {
       const id = `export:${join(idOfMount(mount), relative(point, dirname(real)), '.')}`;
-      return identifyExport(mount, id, withSharedInodes.includes(type) ? inode : '');
+      const found = identifyExport(mount, id, withSharedInodes.includes(type) ? inode : '');
+      const within = join(mount.root, relative(point, dirname(real)));
+      const backends = clusterTypes.includes(type) ? await backendsOfClustered(mount, within, this.host.root) : [];
+      return backends.length === 0 ? found : { ...found, backends };
     }
     if (!localTypes.includes(type)) return { ...unknown, inode: `${type} ${point}` };
     if (isOnRoot) return { kind: 'root', storage: 'the root file system', id: '', inode, ...(isEmpty && { isEmpty }) };
@@ -75,6 +80,8 @@ export class FileVolume extends PathVolume {
       return { kind: 'bound', storage, id: `bound:${number} ${directory}`, inode };
     }
     const id = Number(birth) > 0 ? `directory:${directory}` : '';
+    if (type === 'zfs')
+      return { kind: 'local', storage, id, inode, backends: await backendsOfDataset(mount, this.host) };
     // Btrfs makes up its device number.
     const device = type === 'btrfs' ? await new BlockStacks(this.host.root).attributeOf(mount.source, 'dev') : number;
     return { kind: 'local', storage, id, inode, ...(await backendsOf([device ?? number], this.host.root)) };
