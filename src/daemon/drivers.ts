@@ -3,6 +3,7 @@
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from 'pino';
+import { withDrbdData } from '../agent/drbd/data.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { defaultsOf } from '../core/state/defaults.js';
 import type { Config } from '../host/config.js';
@@ -28,7 +29,6 @@ import { type CommandRunner, runChild } from '../host/os/process.js';
 import { isService } from '../host/os/systemd-notify.js';
 import type { HostStartGuard } from '../host/start-guard.js';
 import { Storage } from '../host/storage/storage.js';
-import type { Drbd } from '../ports/drbd.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
 import type { Migration } from './migration.js';
 
@@ -41,7 +41,7 @@ export interface HostServices {
   readonly services: TransientServices | null;
   /** Runs programs outside the sandbox. */
   readonly run: CommandRunner;
-  readonly drbd: Drbd;
+  readonly drbd: HostDrbd;
 }
 
 /** The connection to D-Bus is made when a resource or a command needs it. */
@@ -116,5 +116,6 @@ export function createDrivers(
     (driver): ResourceDriver =>
       proxmox === null ? driver : Object.assign(driver, { defaults: defaultsOf(driver.type, true) }),
   );
-  return new Map(drivers.map((driver) => [driver.type, withProbes(driver, run, undefined, warn)]));
+  const ofDrbd = { drbd, isConfigured: (sid: string) => committed().services[sid] !== undefined };
+  return new Map(drivers.map((each) => [each.type, withProbes(withDrbdData(each, ofDrbd), run, undefined, warn)]));
 }

@@ -69,7 +69,7 @@ export function obstacleTo({ parts, missing }: Replica): Problem | null {
   );
 }
 
-function unknownDevice(path: string): Problem {
+export function unknownDevice(path: string): Problem {
   const remedy = "check that its file in /etc/drbd.d has a section 'on' with this node's host name";
   return problem(`DRBD has no device ${path} on this node`, remedy);
 }

@@ -48,6 +48,10 @@ export class HostDrbd implements Drbd {
     this.#root = root;
   }
 
+  isLoaded(): boolean {
+    return existsSync(join(this.#root, 'proc/drbd'));
+  }
+
   async read(isFresh = false): Promise<readonly DrbdResource[]> {
     if (isFresh) await this.#load();
     else if (this.#settings === null) await this.#refresh();
@@ -57,7 +61,7 @@ export class HostDrbd implements Drbd {
     if (minors !== this.#minors || performance.now() - this.#loadedMs > settingsLastMs)
       this.#refresh().catch(() => undefined);
     this.#minors = minors;
-    return (this.#settings ?? []).map(({ minors: own, ...settings }) => ({
+    return (this.#settings ?? []).map(({ minors: own, isOfLinstor: _, ...settings }) => ({
       ...settings,
       state: worstOf(own.map((minor) => states.get(minor) ?? down)),
     }));
@@ -114,7 +118,10 @@ export class HostDrbd implements Drbd {
     // A fresh read may have overtaken this one.
     if (begunMs < this.#settingsMs) return;
     this.#settingsMs = begunMs;
-    this.#settings = settings.map((each) => ({ ...each, remarks: [...this.#bootRemarks(each.name), ...each.remarks] }));
+    // LINSTOR brings up its resources by itself.
+    this.#settings = settings.map((each) =>
+      each.isOfLinstor ? each : { ...each, remarks: [...this.#bootRemarks(each.name), ...each.remarks] },
+    );
   }
 
   #bootRemarks(name: string): Problem[] {

@@ -2,7 +2,7 @@
 
 import { type Problem, problem } from '../../core/problem.js';
 import { list } from '../../core/text.js';
-import { type Section, settingOf } from './config.js';
+import { optionOf, type Section, settingOf, volumesOf } from './config.js';
 
 /** Where the package installs src/package/drbd-fence-peer. */
 export const fencePeerHandler = '/usr/lib/holdfast/drbd-fence-peer';
@@ -33,9 +33,17 @@ const ofVersion8: readonly Requirement[] = [
 const ofVersion9: readonly Requirement[] = [
   synchronous,
   { group: 'options', name: 'auto-promote', values: ['yes'], default: 'yes' },
-  { group: 'options', name: 'quorum', values: ['majority', 'all'] },
   neverAtBoot,
 ];
+
+/** DRBD 9 has at most this many nodes. */
+const mostNodes = 32;
+
+/** Only the hosts with a disk vote, and a number has to be more than half of them. @param most the highest that will do */
+function quorumOf(disks: number, most: number, ...words: readonly string[]): Requirement {
+  const numbers = Array.from({ length: most }, (_, at) => at + 1).filter((number) => 2 * number > disks);
+  return { group: 'options', name: 'quorum', values: [...words, ...numbers.map(String)] };
+}
 
 /**
  * With any other policy, DRBD resolves a split brain by overwriting a replica, which may be the one that an operator has
@@ -64,39 +72,61 @@ export interface Scopes {
   readonly running: readonly (readonly (Section | undefined)[])[];
 }
 
-export function flawOf(name: string, isVersion9: boolean, scopes: Scopes): Problem | null {
-  return breachOf(name, isVersion9 ? ofVersion9 : ofVersion8, scopes, 'could lose data in a failover');
+/** The DRBD resource that is judged. */
+export interface Subject {
+  readonly name: string;
+  readonly isVersion9: boolean;
+  readonly isOfLinstor: boolean;
+  readonly scopes: Scopes;
+  /** Its sections `on` and `floating`. */
+  readonly hosts: readonly Section[];
 }
 
-/** @param hosts its sections `on` and `floating` */
-export function hazardOf(name: string, isVersion9: boolean, scopes: Scopes, hosts: readonly Section[]): Problem | null {
+export function flawOf(subject: Subject): Problem | null {
+  const quorum = quorumOf(Math.max(...diskCountsOf(subject)), mostNodes, 'majority', 'all');
+  return breachOf(subject, subject.isVersion9 ? [...ofVersion9, quorum] : ofVersion8, 'could lose data in a failover');
+}
+
+/** For each volume, the number of hosts that have a disk. */
+function diskCountsOf({ hosts }: Subject): number[] {
+  const volumes = hosts.flatMap(volumesOf);
+  const diskless = volumes.filter((volume) => optionOf(volume, 'disk')?.[0] === 'none');
+  return volumes.map(({ words }) => hosts.length - diskless.filter((each) => each.words[1] === words[1]).length);
+}
+
+export function hazardOf(subject: Subject): Problem | null {
+  const { name, isVersion9, isOfLinstor, hosts } = subject;
   const resource = `the DRBD resource ${name}`;
   if (isVersion9) {
     const harm = 'loses its quorum when any node fails';
-    if (hosts.length < 3) return problem(`${resource} ${harm}`, 'add a third, diskless DRBD node');
-    return breachOf(name, [{ group: 'options', name: 'quorum', values: ['majority'] }], scopes, harm);
+    const disks = Math.min(...diskCountsOf(subject));
+    const where = isOfLinstor ? ' in LINSTOR' : '';
+    if (disks < 2) return problem(`${resource} has a disk on only one node`, `give a second node a disk${where}`);
+    if (hosts.length < 3) return problem(`${resource} ${harm}`, `add a third, diskless DRBD node${where}`);
+    // A diskless node breaks a tie, but does not make up for a number that a clean shutdown leaves unmet.
+    return breachOf(subject, [quorumOf(disks, disks - 1, 'majority')], harm);
   }
   if (hosts.some(({ words: [kind] }) => kind === 'floating')) {
     const cause = `${resource} is floating, so drbdadm ignores it while its address is down`;
     return problem(cause, "name its hosts with 'on' in its file on every node");
   }
   return (
-    breachOf(name, keepsBothReplicas, scopes, 'could overwrite a replica after a split brain') ??
-    breachOf(name, [waitsForHandler], scopes, 'could stay frozen after a long loss of quorum')
+    breachOf(subject, keepsBothReplicas, 'could overwrite a replica after a split brain') ??
+    breachOf(subject, [waitsForHandler], 'could stay frozen after a long loss of quorum')
   );
 }
 
 /** @param harm what follows, as a predicate */
-function breachOf(
-  name: string,
-  all: readonly Requirement[],
-  { written, running }: Scopes,
-  harm: string,
-): Problem | null {
-  const unmetIn = (scopes: Scopes['written'], rows: readonly Requirement[]): Requirement[] =>
-    rows.filter((row) => scopes.some((each) => !isMet(row, settingOf(each, row.group, row.name) ?? row.default)));
+function breachOf({ name, isOfLinstor, scopes }: Subject, all: readonly Requirement[], harm: string): Problem | null {
+  const { written, running } = scopes;
+  const unmetIn = (volumes: Scopes['written'], rows: readonly Requirement[]): Requirement[] =>
+    rows.filter((row) => volumes.some((each) => !isMet(row, settingOf(each, row.group, row.name) ?? row.default)));
   const adjust = `run 'drbdadm adjust ${name}'`;
   const unmet = unmetIn(written, all);
+  if (unmet.length > 0 && isOfLinstor && !unmet.some(({ isOfFile }) => isOfFile)) {
+    const commands = unmet.map((row) => linstorCommand(name, row.group, row.name, row.values[0] ?? ''));
+    return problem(`the DRBD resource ${name} ${harm}`, `run ${list(commands)}`);
+  }
   if (unmet.length > 0) {
     const file = unmet.includes(waitsForHandler) ? 'global_common.conf' : 'its file';
     return problem(`the DRBD resource ${name} ${harm}`, `in ${file} on every node, ${edits(unmet)}, then ${adjust}`);
@@ -110,6 +140,12 @@ function breachOf(
     `the DRBD resource ${name} does not use its configured ${list(pending.map((row) => row.name))}`,
     adjust,
   );
+}
+
+/** Returns the command that sets an option of `net` or `options`, in quotes. */
+export function linstorCommand(resource: string, group: string, option: string, value: string): string {
+  const key = `DrbdOptions/${group === 'net' ? 'Net' : 'Resource'}/${option}`;
+  return `'linstor resource-definition set-property ${resource} ${key} ${value}'`;
 }
 
 function isMet({ values }: Requirement, value: string | undefined): boolean {

@@ -12,7 +12,7 @@ import {
   settingOf,
   volumesOf,
 } from './config.js';
-import { fencePeerHandler, flawOf, hazardOf, type Scopes } from './requirements.js';
+import { fencePeerHandler, flawOf, hazardOf, linstorCommand, type Scopes } from './requirements.js';
 
 /**
  * Without `--dry-run`, drbdadm fails while the replication address is missing, as it is when a direct cable has lost its
@@ -21,10 +21,14 @@ import { fencePeerHandler, flawOf, hazardOf, type Scopes } from './requirements.
 export const dumpCommand = 'drbdadm --dry-run --verbose dump';
 export const showCommand = 'drbdsetup show';
 
-export type Settings = Omit<DrbdResource, 'state'> & { readonly minors: readonly number[] };
+export type Settings = Omit<DrbdResource, 'state'> & {
+  readonly minors: readonly number[];
+  /** LINSTOR has generated its file, and would overwrite an edit. */
+  readonly isOfLinstor: boolean;
+};
 
 /** The dump's only word on whether drbdadm acts on a resource here. Its name may be quoted. */
-const heading = /^# resource "?(.+?)"? on (\S+): (not )?ignored, (not )?stacked$/gm;
+const heading = /^# resource "?(.+?)"? on (\S+): (not )?ignored, (not )?stacked$(\n# defined at \S*\/linstor\.d\/)?/gm;
 
 /** Throws a HoldfastError if either output is not understood. */
 export function parseSettings(dump: string, shown: string, isVersion9: boolean): Settings[] {
@@ -35,7 +39,7 @@ export function parseSettings(dump: string, shown: string, isVersion9: boolean):
     const [resource, up] = [written.get(name), running.get(name)];
     const [upHost] = sectionsOf(up, '_this_host');
     if (up !== undefined && upHost === undefined) throw notUnderstood(showCommand, `${name} lacks this host`);
-    const [hostName, isHeeded, isPlain] = headings.get(name) ?? [];
+    const [hostName, isHeeded, isPlain, linstorFile] = headings.get(name) ?? [];
     if (resource !== undefined && hostName === undefined) throw notUnderstood(dumpCommand, `${name} has no heading`);
     const hosts = sectionsOf(resource, 'on', 'floating');
     const host = isHeeded && isPlain ? ownSection(hosts, hostName ?? '', upHost, isVersion9) : undefined;
@@ -52,16 +56,19 @@ export function parseSettings(dump: string, shown: string, isVersion9: boolean):
       ),
     };
     const allowsTwo = scopes.written.every((each) => settingOf(each, 'net', 'allow-two-primaries') === 'yes');
+    const isOfLinstor = linstorFile !== undefined;
+    const subject = { name, isVersion9, isOfLinstor, scopes, hosts };
     return {
       name,
       minors,
+      isOfLinstor,
       devices: [drbdPathOf(name), ...volumes.flatMap((volume, at) => pathsOf(name, volume, minors[at] ?? 0))],
       pair: hosts.map(addressOf).sort().join(' '),
       isShared: isVersion9,
       hasHandler: settingOf([resource], 'handlers', 'fence-peer') === fencePeerHandler,
-      flaw: host === undefined ? ignored(name, hostName) : flawOf(name, isVersion9, scopes),
-      hazard: host === undefined ? null : hazardOf(name, isVersion9, scopes, hosts),
-      remarks: isVersion9 && !allowsTwo ? [cannotMigrate(name)] : [],
+      flaw: host === undefined ? ignored(name, hostName) : flawOf(subject),
+      hazard: host === undefined ? null : hazardOf(subject),
+      remarks: isVersion9 && !allowsTwo ? [cannotMigrate(name, isOfLinstor)] : [],
     };
   });
 }
@@ -132,7 +139,10 @@ function ignored(name: string, hostName: string | undefined): Problem {
   );
 }
 
-function cannotMigrate(name: string): Problem {
+function cannotMigrate(name: string, isOfLinstor: boolean): Problem {
   const cause = `a live migration fails, because the DRBD resource ${name} allows only one primary`;
-  return problem(cause, "set 'net { allow-two-primaries yes; }', or use 'holdfast relocate'");
+  const allow = isOfLinstor
+    ? `run ${linstorCommand(name, 'net', 'allow-two-primaries', 'yes')}`
+    : "set 'net { allow-two-primaries yes; }'";
+  return problem(cause, `${allow}, or use 'holdfast relocate'`);
 }

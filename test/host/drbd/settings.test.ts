@@ -7,7 +7,7 @@ import { findingsOn, replicaOf } from '../../../src/agent/drbd/replica.js';
 import { dumpCommand, showCommand } from '../../../src/host/drbd/settings.js';
 import type { DrbdResource } from '../../../src/ports/drbd.js';
 import { dumpOf, fakeDrbd, shownOf } from '../../fixtures/host/fake-drbd.js';
-import { debians } from '../../fixtures/host/recordings.js';
+import { debians, recorded } from '../../fixtures/host/recordings.js';
 
 const vm = { sid: 'vm:web', agent: '', parameters: {}, definition: '' };
 const findingsWith = (all: readonly DrbdResource[], disk: string) => findingsOn(vm, replicaOf(vm, [disk], all));
@@ -145,3 +145,38 @@ t.test(
     t.match(await remedies(), [/^disable it/]);
   },
 );
+
+t.test('the quorum of DRBD 9 is judged by the hosts that have a disk', async (t) => {
+  const { drbd, answer, loadVersion9 } = fakeDrbd(t);
+  loadVersion9();
+  // node3 has no disk.
+  const two = recorded(13, 'drbd9').get(dumpCommand)?.stdout ?? '';
+  const three = two.replace(/disk +none/, 'disk /dev/vg0/a');
+  const one = two.replace(/disk +\/dev\/vg0\/a/, 'disk none');
+  for (const [dump, quorum, expected] of [
+    [three, '2', /^safe$/],
+    [three, '1', /could lose data/],
+    [three, '3', /loses its quorum/],
+    [two, '2', /loses its quorum/],
+    [two, '1', /could lose data/],
+    [one, 'majority', /has a disk on only one node/],
+  ] as const) {
+    answer(dumpCommand, { stdout: dump.replaceAll('majority', quorum) });
+    const [found] = await drbd.read(true);
+    t.match((found?.flaw ?? found?.hazard)?.text ?? 'safe', expected, `quorum ${quorum}`);
+  }
+});
+
+t.test("the remedies for a resource of LINSTOR are LINSTOR's commands", async (t) => {
+  const { drbd, answer, loadVersion9, root } = fakeDrbd(t);
+  loadVersion9();
+  rmSync(join(root, 'etc'), { recursive: true });
+  const dump = recorded(13, 'drbd9 defaults').get(dumpCommand)?.stdout ?? '';
+  answer(dumpCommand, { stdout: dump.replace('at /etc/drbd.conf', 'at /var/lib/linstor.d/db.res') });
+  const [found] = await drbd.read(true);
+  t.equal(
+    found?.flaw?.remedy,
+    "run 'linstor resource-definition set-property db DrbdOptions/Resource/quorum majority'",
+  );
+  t.match(found?.remarks, { length: 1, 0: { remedy: /db DrbdOptions\/Net\/allow-two-primaries yes'/ } });
+});
