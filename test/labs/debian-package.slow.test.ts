@@ -49,6 +49,7 @@ t.test('the package', { skip: process.getuid?.() !== 0 && 'needs root' }, async 
   await t.test('has the directories of the hooks, and the hook for Ceph', async (t) => {
     for (const hook of hookNames) t.ok(paths.includes(`/etc/holdfast/${hook}.d/`), hook);
     t.match(listing, /^-rwxr-xr-x .* \.\/usr\/lib\/holdfast\/src\/package\/ceph-hook$/m);
+    t.match(listing, /^-rwxr-xr-x .* \.\/usr\/lib\/holdfast\/src\/package\/drbd-hook$/m);
   });
 
   await t.test('can be installed beside pve-ha-manager', async (t) => {

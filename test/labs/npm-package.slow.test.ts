@@ -66,6 +66,7 @@ t.test('it has what it needs, and neither tests nor labs', async (t) => {
       'src/package',
       'src/package/ceph-hook',
       'src/package/drbd-fence-peer',
+      'src/package/drbd-hook',
       'src/package/drbd-unit.conf',
       'src/package/holdfast-override.service',
       'src/package/lvm-volume',

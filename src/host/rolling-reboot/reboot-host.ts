@@ -1,6 +1,6 @@
 /** Runs the hooks of a rolling reboot as root, outside the agent's sandbox, and reboots through systemd. */
 
-import { mkdir, stat } from 'node:fs/promises';
+import { mkdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Problem, problem } from '../../core/problem.js';
 import { type HookName, type HookRun, hookNames, type RebootHost } from '../../ports/rolling-reboot.js';
@@ -18,7 +18,7 @@ export interface RebootHostOptions {
   readonly logDirectory: string;
   readonly run: CommandRunner;
   readonly testMigrationLinks: () => Promise<unknown>;
-  /** Where `/boot`, `/run` and `/var/lib/ceph` are looked for. */
+  /** Where `/boot`, `/proc`, `/run` and `/var/lib/ceph` are looked for. */
   readonly root?: string;
   readonly okToStopMs?: number;
 }
@@ -61,11 +61,11 @@ export class HostReboot implements RebootHost {
   async #programsOf(hook: HookName): Promise<FoundProgram[]> {
     const { configDirectory, root } = this.#options;
     const hasCeph = (await stat(join(root, 'var/lib/ceph')).catch(() => null)) !== null;
-    return programsOf(
-      hook,
-      configDirectory,
-      new Map(hasCeph ? [['05-ceph', packageFile('src/package/ceph-hook')]] : []),
-    );
+    const builtIn = new Map(hasCeph ? [['05-ceph', packageFile('src/package/ceph-hook')]] : []);
+    // The cluster itself knows the replicas of DRBD 8.4.
+    const drbd = hook === 'ok-to-stop' ? await readFile(join(root, 'proc/drbd'), 'latin1').catch(() => '') : '';
+    if (drbd.startsWith('version: 9.')) builtIn.set('05-drbd', packageFile('src/package/drbd-hook'));
+    return programsOf(hook, configDirectory, builtIn);
   }
 
   readonly askOkToStop = async (node: string): Promise<Problem | null> => {
