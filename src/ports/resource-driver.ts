@@ -412,6 +412,8 @@ export interface ResourceDriver {
    * supports that.
    */
   run(operation: ResourceOperation, definition: ResourceDefinition, timeoutMs?: number): Promise<OperationResult>;
+  /** Returns what a node has to do before the resource migrates to it; null if nothing. Must not block. */
+  arrivalWorkFor?(definition: ResourceDefinition): (() => Promise<void>) | null;
   /**
    * Migrates a running resource live to another node. The outcome is `stopped` if it has left this node and runs on the
    * other, and `running` if it has stayed. Absent if the type does not support this.

@@ -1,13 +1,13 @@
 /**
- * Holds back a live migration until its target has shown that it has the VM's data. The target learns of the migration from
- * the log, looks at its storage, and answers in its report.
+ * Holds back a live migration until its target has shown that it has the VM's data, and is ready for it. The target learns of
+ * the migration from the log, looks at its storage, and answers in its report.
  */
 
 import { typeOf } from '../../core/names.js';
 import type { LocalNode } from '../../core/node/local-node.js';
 import type { ArrivalAnswer } from '../../core/protocol/messages.js';
 import { limits, type ServiceRecord } from '../../core/state/cluster-state.js';
-import { siteOf } from '../../core/state/data-evidence.js';
+import { type DataRefusal, type DataSite, siteOf } from '../../core/state/data-evidence.js';
 import type { Clock } from '../../ports/clock.js';
 import type { MoveWatch, OperationResult, ResourceDriver } from '../../ports/resource-driver.js';
 import { needsEvidence, refusalHere } from './starts.js';
@@ -15,6 +15,8 @@ import { needsEvidence, refusalHere } from './starts.js';
 /** Storage counts as hung after 10 s, and the answer then travels with a heartbeat. */
 const answerMs = 30_000;
 const pollMs = 200;
+/** Earlier agents answer only for a VM whose data is compared. */
+const answersWithoutEvidenceSince = 7;
 const silence = `it has not confirmed within ${answerMs / 1_000} s that it has the VM's data: check its agent and its storage`;
 
 export class Arrivals {
@@ -57,7 +59,7 @@ export class Arrivals {
       if (driver === null || this.#answers.has(key)) continue;
       this.#answers.set(key, null);
       const { sid, uid } = service;
-      void refusalHere(driver, service, siteOf(log.committed, cluster.selfId)).then((refusal) => {
+      void answerFor(driver, service, siteOf(log.committed, cluster.selfId)).then((refusal) => {
         if (!this.#answers.has(key)) return;
         this.#answers.set(key, { sid, uid, refusal: refusal?.text.slice(0, limits.obstacleText) ?? null });
         this.#renew();
@@ -85,7 +87,9 @@ export class Arrivals {
     const attempt = async (): Promise<OperationResult> => {
       const refusal = this.#answerOfTarget(service)?.refusal;
       const now = this.#node.log.committed.services[service.sid];
-      const isWaived = now !== undefined && now.unsharedDisks !== 'refuse';
+      // One that never needed evidence only gives its target time to get ready.
+      const awaitsWork = service.unsharedDisks !== 'refuse' && this.#clock.bootMs() < endMs;
+      const isWaived = now !== undefined && now.unsharedDisks !== 'refuse' && !awaitsWork;
       if (refusal === null || isWaived || watch.cancelled.aborted) return begin(watch);
       if (refusal !== undefined || this.#clock.bootMs() >= endMs) return refuse(refusal ?? silence);
       return new Promise((resolve) => this.#clock.after(pollMs, () => resolve(attempt())));
@@ -96,7 +100,9 @@ export class Arrivals {
   /** Returns null if the migration needs no answer. */
   #driverToAsk(service: ServiceRecord): ResourceDriver | null {
     const driver = this.#drivers.get(typeOf(service.sid));
-    return driver && needsEvidence(driver, service) ? driver : null;
+    if (driver === undefined || needsEvidence(driver, service)) return driver ?? null;
+    const { clusterVersion = 0 } = this.#node.log.committed;
+    return clusterVersion >= answersWithoutEvidenceSince && driver.arrivalWorkFor?.(service) ? driver : null;
   }
 
   #answerOfTarget({ sid, uid, targetId }: ServiceRecord): ArrivalAnswer | undefined {
@@ -108,4 +114,16 @@ export class Arrivals {
     const answers = [...this.#answers.values()].filter((answer) => answer !== null).slice(0, limits.obstacles);
     this.#report = answers.length === 0 ? undefined : answers;
   }
+}
+
+/** The comparison comes first, because the driver's work could hang on storage that does not answer. */
+function answerFor(driver: ResourceDriver, service: ServiceRecord, site: DataSite): Promise<DataRefusal | null> {
+  const compared = needsEvidence(driver, service) ? refusalHere(driver, service, site) : Promise.resolve(null);
+  const work = driver.arrivalWorkFor?.(service);
+  if (!work) return compared;
+  return compared.then(async (refusal) => {
+    // If it fails, the migration does too, and says why.
+    if (refusal === null) await work().catch(() => undefined);
+    return refusal;
+  });
 }

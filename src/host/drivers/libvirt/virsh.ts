@@ -58,6 +58,15 @@ export class Virsh {
     return this.#refusalOf(['hypervisor-cpu-compare', '/dev/stdin', ...kind, '--error'], cpu);
   }
 
+  /** False also if libvirt does not answer. */
+  async knowsVolume(pool: string, volume: string): Promise<boolean> {
+    return (await this.#end('virsh', ['vol-path', '--pool', pool, '--vol', volume], '')).status === 0;
+  }
+
+  async refreshPool(pool: string): Promise<void> {
+    await this.#output('virsh', ['pool-refresh', '--pool', pool]);
+  }
+
   /** Rejects if libvirt does not answer. */
   async #refusalOf(args: readonly string[], input: string): Promise<string | null> {
     const end = await this.#end('sh', ['-c', fromInput, 'sh', ...args], input);

@@ -27,7 +27,9 @@ import { runningVms } from '../running-guests.js';
 import { checkVm } from './checks/check.js';
 import { localMedia } from './checks/media.js';
 import { definedVms, listVms } from './defined-vms.js';
+import { parseVm } from './definitions/definition.js';
 import { drbdDevicesIn } from './disks/drbd-devices.js';
+import { refreshPoolsForArrival } from './disks/pools.js';
 import { claimsOfVm } from './disks/vm-claims.js';
 import { readDomain } from './domain.js';
 import { failure } from './errors.js';
@@ -118,6 +120,11 @@ export class VmDriver implements ResourceDriver {
 
   migrate(resource: ResourceDefinition, targetNode: string, watch?: MoveWatch): Promise<OperationResult> {
     return carryOut('migrate', resource.sid, () => migrate(this.#host, resource, targetNode, watch), failure);
+  }
+
+  arrivalWorkFor(resource: ResourceDefinition): (() => Promise<void>) | null {
+    const { definition } = resource;
+    return /\spool=/.test(definition) ? async () => refreshPoolsForArrival(this.#host, parseVm(resource)) : null;
   }
 
   async findUsage({ definition }: ResourceDefinition): Promise<UsageReader | null> {

@@ -9,6 +9,7 @@ import { withXml } from '../definitions/definition.js';
 import { withoutMedia } from '../definitions/media.js';
 import { changeOf } from '../definitions/ownership.js';
 import { startXmlsOf } from '../disks/error-policy.js';
+import { refreshPools } from '../disks/pools.js';
 import { readDomain } from '../domain.js';
 import { classifyStatus, vanished } from '../domain-states.js';
 import { isRefusal, offBy, pausedBy } from '../libvirt.js';
@@ -43,6 +44,8 @@ export async function start(
   if (emptyDrives.length > 0) {
     host.warn(`${given.resource.sid} starts without the medium in ${list(emptyDrives)}, which does not answer`);
   }
+  const images = domain.images.filter(({ drive }) => drive === null || !emptyDrives.includes(drive));
+  await refreshPools(host, target.resource.sid, [...images, ...domain.backingFiles]);
   const copy = { vm: withXml(vm, xml), path, isOff: true, hasExecuted: false };
   const state = await host.definitions.state.follow(copy, 'start').catch((error: Error) => error);
   if (state instanceof Error) {
