@@ -23,7 +23,7 @@ export type FindingEffect =
   | 'unsafe'
   /** It can run, and something could be better. */
   | 'advice'
-  /** It would start here without a medium or a disk. */
+  /** It would start here without a medium or a disk. With `isAboutData`: without writes that another node has. */
   | 'starts-incomplete'
   /** Its live migration to this node would fail. */
   | 'cannot-migrate-here'

@@ -35,6 +35,7 @@ import { withProxmoxStorage } from './heartbeat-disks.js';
 import { Observer } from './observer.js';
 import { keepPolicies } from './policies.js';
 import { Preconditions } from './preconditions/preconditions.js';
+import { Replicas } from './preconditions/replicas.js';
 import { proxmoxStatus, takeOverObstacle } from './report.js';
 import { networkObstacles } from './switchover/readiness.js';
 import { Switchover, type SwitchoverPorts } from './switchover/switchover.js';
@@ -91,11 +92,12 @@ export class ProxmoxBackend implements ProxmoxControl {
       warn: (text) => log('warn', text),
     });
     const noteIncident = (sid: string, title: string) => this.#noteIncident(sid, title);
-    const guestFiles = new GuestFiles({ files, view, helper, processes, preconditions, noteIncident, log });
+    const replicas = new Replicas(helper);
+    const guestFiles = new GuestFiles({ files, view, helper, processes, preconditions, replicas, noteIncident, log });
     const reads = new DiskReads(ports.helper.run);
     const lastWrites = new LastWrites(ports.helper.directory);
     const isReadable = (path: string) => reads.works(path);
-    const driverPorts = { view, files, guestFiles, helper, preconditions, processes, lastWrites, isReadable };
+    const driverPorts = { view, files, guestFiles, helper, preconditions, replicas, processes, lastWrites, isReadable };
     this.drivers = this.isManaging ? [new VmDriver(driverPorts), new GuestDriver('ct', driverPorts)] : [];
     this.#files = files;
     this.#preconditions = preconditions;

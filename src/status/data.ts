@@ -15,6 +15,8 @@ export function dataWarnings({ services }: ClusterState, { peers, electorate }: 
   for (const { nodeId, load } of [...peers.values()].sort((a, b) => a.nodeId - b.nodeId)) {
     for (const obstacle of load?.obstacles ?? []) {
       const service = services[obstacle.sid];
+      // It only ranks the nodes.
+      if (obstacle.concerns === 'start') continue;
       // A report may be older than the command that has settled it.
       if (!obstacle.isAboutData || service === undefined || service.unsharedDisks === 'replicated') continue;
       const key = `${obstacle.sid} ${obstacle.prevents}`;

@@ -9,6 +9,7 @@ import {
   guest,
   type HostSketch,
   hosts,
+  replicaOn,
   service,
   snapshot,
   stateWith,
@@ -67,7 +68,7 @@ t.test('a problem prevents a take-over, and a warning does not', async (t) => {
   t.equal(levels({}, all('3.6.1')), 'problem,problem,problem,warning');
   t.equal(levels({}, {}, {}, []), 'warning');
   t.equal(levels({}, {}, {}, [guest({}, 'local')]), 'warning');
-  t.equal(levels({}, {}, {}, [guest({ replicaNodes: ['node3'] }, 'tank')]), '');
+  t.equal(levels({}, {}, {}, [guest({ replicas: [replicaOn('node3')] }, 'tank')]), '');
 });
 
 t.test('a give-back can be undone without a check, unless it was done by hand', async (t) => {
@@ -110,7 +111,7 @@ t.test('a cluster that an earlier release has taken over is told of its policies
 });
 
 t.test("the differences name this cluster's guests", async (t) => {
-  const guests = [guest(), guest({ sid: 'vm:101', replicaNodes: ['node2'] }, 'tank'), guest({ sid: 'ct:200' })];
+  const guests = [guest(), guest({ sid: 'vm:101', replicas: [replicaOn('node2')] }, 'tank'), guest({ sid: 'ct:200' })];
   const files = snapshot(guests, untouched, { resources: 'vm: 100\n\nvm: 101\n\nct: 200\n' });
   const text = textsOf(proxmoxStatus(view({ hosts: hosts({}, {}, {}) }), files).differences);
   t.match(text, /^vm:101: no migration or failover.*\nvm:101: a node that shuts down.*\nct:200: a shutdown/);

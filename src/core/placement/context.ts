@@ -38,6 +38,8 @@ export interface PlacementNode {
   readonly obstacles: ReadonlyMap<string, string>;
   /** By resource, what it reports about a start that has failed there. */
   readonly refusedStarts?: ReadonlyMap<string, string> | undefined;
+  /** By resource, why a start here would lose more writes than one on another node. */
+  readonly olderReplicas?: ReadonlyMap<string, string> | undefined;
   /** By resource, why its live migration to this node would fail. */
   readonly migrationObstacles?: ReadonlyMap<string, string> | undefined;
   /** By resource, why its live migration from this node would fail. */

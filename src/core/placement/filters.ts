@@ -71,6 +71,7 @@ export const filters = {
   'new-network-fault': { ...unproven, isBrief: true, test: fault('network', 'new') },
   'suspected-network-fault': { ...unproven, test: fault('network', 'suspected') },
   unchecked: { ...unproven, isBrief: true, test: unchecked },
+  'older-replica': { scope: 'newcomer', forbidsUpTo: null, test: olderReplica },
   'migration-obstacle': { scope: 'newcomer', forbidsUpTo: 'optional', test: migrationObstacle },
   'failed-migration': { scope: 'newcomer', forbidsUpTo: null, test: failedMigration },
   // The other resource would only have to take the node with the milder objection instead.
@@ -198,6 +199,12 @@ function claim(situation: Situation, { nodeId }: PlacementNode, member: PlacedRe
   if (rivalry === undefined) return null;
   const whose = member === situation.asker ? '' : `${member.sid} cannot run there, since `;
   return because(`${whose}${withoutRemedy(rivalry)}`, rivalry.remedy);
+}
+
+/** A move sends the newest data first. */
+function olderReplica({ query }: Situation, node: PlacementNode, { sid }: PlacedResource): Reason | null {
+  const text = query.kind === 'start' ? node.olderReplicas?.get(sid) : undefined;
+  return because(text !== undefined && `${node.name} reports for ${sid} that ${text}`);
 }
 
 function replica(situation: Situation, { name, replicaOf }: PlacementNode, member: PlacedResource): Reason | null {

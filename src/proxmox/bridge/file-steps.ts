@@ -12,6 +12,7 @@ import { type ClusterView, hostOf, isManaging } from '../cluster-view.js';
 import type { Guest, Snapshot } from '../files/snapshot.js';
 import { guestFile } from '../formats/guests.js';
 import { isOnSharedStorage, isReplicated, missingData, missingHere } from '../preconditions/guest-data.js';
+import { isAcceptedOn } from '../preconditions/replicas.js';
 import { requestedIn } from './configuration.js';
 
 export interface Situation {
@@ -115,8 +116,10 @@ export function startStep(situation: Situation): StartStep {
     // The start of a hibernated VM resumes it.
     return lock === null || lock === 'suspended' ? { type: 'start' } : lockWait(guest);
   }
-  if (isGone(view, files, node))
-    return isReplicated(guest) && hasShutDown(view, node) ? awaitNode(guest, view) : { type: 'take' };
+  if (isGone(view, files, node)) {
+    const isAwaited = isReplicated(guest) && hasShutDown(view, node);
+    return isAwaited && !isAcceptedOn(situation.service, view.self.nodeId) ? awaitNode(guest, view) : { type: 'take' };
+  }
   if (lock !== null) return lockWait(guest);
   const holder = hostOf(view, node);
   // The manager then starts it there.

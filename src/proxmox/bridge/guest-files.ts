@@ -2,20 +2,20 @@
 
 import { uptime } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import * as z from 'zod';
 import type { MigrationBlocker } from '../../core/migration-blocker.js';
 import { type Problem, prefixed, problem } from '../../core/problem.js';
 import { durationText } from '../../core/text.js';
 import { unable, unclear } from '../../host/drivers/outcomes.js';
 import type { DriverOutcome } from '../../ports/resource-driver.js';
 import { type ClusterView, guestsIn } from '../cluster-view.js';
-import type { Helper, HelperResult } from '../drivers/helper.js';
+import type { Helper } from '../drivers/helper.js';
 import type { GuestProcesses } from '../drivers/processes.js';
 import type { ClusterFiles } from '../files/cluster-files.js';
 import type { Guest, Snapshot } from '../files/snapshot.js';
 import { guestFile, withoutLock } from '../formats/guests.js';
-import { isOnSharedStorage, isReplicated, localVolumes, refusalToMigrate } from '../preconditions/guest-data.js';
+import { isOnSharedStorage, isReplicated, refusalToMigrate } from '../preconditions/guest-data.js';
 import type { Preconditions } from '../preconditions/preconditions.js';
+import type { FoundReplica, Replicas } from '../preconditions/replicas.js';
 import {
   backgroundStep,
   canSend,
@@ -32,6 +32,7 @@ export interface GuestFilesPorts {
   readonly helper: Pick<Helper, 'run' | 'settle'>;
   readonly processes: Pick<GuestProcesses, 'stateOf'>;
   readonly preconditions: Pick<Preconditions, 'update'>;
+  readonly replicas: Pick<Replicas, 'ask' | 'refusalOf'>;
   readonly noteIncident: (sid: string, title: string) => void;
   readonly log: (level: 'info' | 'warn', text: string) => void;
 }
@@ -46,8 +47,6 @@ const quietMs = 10_000;
 const sendMs = 6 * 3_600_000;
 const maxJobs = 4;
 const awaitNodeMs = 5_000;
-
-const replicaSchema = z.object({ replicatedS: z.number() });
 
 interface Failure {
   readonly atMs: number;
@@ -144,7 +143,7 @@ export class GuestFiles {
         this.#awaited.delete(sid);
         if (step.type === 'start') {
           const wasMovedByHand = awaited !== undefined && isGone(view, current, awaited);
-          if (wasMovedByHand) this.#noteReplica(guest, awaited, await this.#askForReplica(guest));
+          if (wasMovedByHand) this.#noteReplica(guest, awaited, await this.#ports.replicas.ask(guest));
           return null;
         }
         if (step.type === 'unable') return unable(step.why.text);
@@ -154,7 +153,7 @@ export class GuestFiles {
         }
         if (step.type === 'unlock') await this.unlock(guest);
         else if (step.type === 'take') {
-          const refusal = await this.#takeForStart(guest, view.self.name);
+          const refusal = await this.#takeForStart(situation);
           if (refusal !== null) return refusal;
         } else {
           // A start turns the QEMU of a backup into the running VM.
@@ -208,26 +207,21 @@ export class GuestFiles {
   }
 
   /** Returns the outcome of the start if the file has to stay. A replication job may not have run yet. */
-  async #takeForStart(guest: Guest, self: string): Promise<DriverOutcome | null> {
-    const replica = await this.#askForReplica(guest);
-    if (replica !== null && replica.end !== 'done')
-      return (replica.end === 'failed' ? unable : unclear)(`its replica cannot be found here (${replica.message})`);
-    await this.#take(guest, self);
+  async #takeForStart({ guest, service, view: { self } }: Situation): Promise<DriverOutcome | null> {
+    const { replicas } = this.#ports;
+    const replica = await replicas.ask(guest);
+    const { end = 'done', message } = replica?.result ?? {};
+    if (end !== 'done') return (end === 'failed' ? unable : unclear)(`its replica cannot be found here (${message})`);
+    const refusal = replica && replicas.refusalOf(guest, service, self, replica);
+    if (refusal !== null) return unable(refusal.text);
+    await this.#take(guest, self.name);
     if (isReplicated(guest)) this.#noteReplica(guest, guest.node, replica);
     return null;
   }
 
-  async #askForReplica(guest: Guest): Promise<HelperResult | null> {
-    const volumes = localVolumes(guest).map(({ id }) => id);
-    return volumes.length === 0 ? null : this.#ports.helper.run(guest.sid, ['volumes', ...volumes], 60_000);
-  }
-
-  #noteReplica({ sid }: Guest, source: string, replica: HelperResult | null): void {
-    const { replicatedS } = replicaSchema.safeParse(replica?.answer).data ?? {};
-    const age =
-      replicatedS === undefined
-        ? 'of unknown age'
-        : `that is ${durationText(Math.max(0, Date.now() - replicatedS * 1_000))} old`;
+  #noteReplica({ sid }: Guest, source: string, replica: FoundReplica | null): void {
+    const madeMs = replica?.replicatedMs ?? null;
+    const age = madeMs === null ? 'of unknown age' : `that is ${durationText(Math.max(0, Date.now() - madeMs))} old`;
     this.#ports.noteIncident(sid, `${sid} starts from a replica ${age}, and loses its later writes on ${source}`);
   }
 

@@ -9,6 +9,7 @@ import { HoldfastError } from '../../core/errors.js';
 import type { MigrationBlocker } from '../../core/migration-blocker.js';
 import { typeOf } from '../../core/names.js';
 import { problem } from '../../core/problem.js';
+import type { LocatedDisks } from '../../core/state/disk-locations.js';
 import { freezeLimitOf } from '../../core/state/freeze-limit.js';
 import { carryOut, forcedOff, running, stopped, unclear } from '../../host/drivers/outcomes.js';
 import { controlGroupUsage } from '../../host/drivers/systemd/control-group.js';
@@ -28,8 +29,16 @@ import { type ClusterView, hostOf, isManaging } from '../cluster-view.js';
 import type { ClusterFiles } from '../files/cluster-files.js';
 import type { Snapshot } from '../files/snapshot.js';
 import { isGuest } from '../formats/guests.js';
-import { blockerOf, isReplicated, missingData, missingHere, refusalToMigrate } from '../preconditions/guest-data.js';
+import {
+  blockerOf,
+  isReplicated,
+  localVolumes,
+  missingData,
+  missingHere,
+  refusalToMigrate,
+} from '../preconditions/guest-data.js';
 import type { Preconditions } from '../preconditions/preconditions.js';
+import type { Replicas } from '../preconditions/replicas.js';
 import type { Helper } from './helper.js';
 import type { GuestProcesses, ProcessState } from './processes.js';
 import { SharedDisks, type SharedDisksPorts } from './shared-disks.js';
@@ -42,6 +51,7 @@ export interface GuestDriverPorts extends SharedDisksPorts {
   readonly guestFiles: GuestFiles;
   readonly helper: Helper;
   readonly preconditions: Pick<Preconditions, 'update'>;
+  readonly replicas: Pick<Replicas, 'findingsOn'>;
   readonly processes: GuestProcesses;
 }
 
@@ -365,14 +375,30 @@ export class GuestDriver implements ResourceDriver {
     return { disks: this.#disks.paths(sid), bridges };
   }
 
-  async check({ sid }: ResourceDefinition): Promise<readonly Finding[]> {
-    const { files, view, preconditions } = this.ports;
-    const [known, self] = [files.latest, view()?.self.name];
+  async check(resource: ResourceDefinition): Promise<readonly Finding[]> {
+    const { sid } = resource;
+    const { files, view, preconditions, replicas } = this.ports;
+    const [known, self] = [files.latest, view()?.self];
     if (known === null || self === undefined) throw new HoldfastError('HF_BUSY', '/etc/pve has not been read yet');
     const before = known.guests.get(sid);
     const guest = before && (await preconditions.update(before, known)) ? (await files.read()).guests.get(sid) : before;
-    const found = guest === undefined ? null : missingHere(guest, self);
-    return found === null ? [] : [{ ...found, effect: 'cannot-run' }];
+    if (guest === undefined) return [];
+    const found = missingHere(guest, self.name);
+    return found === null ? replicas.findingsOn(guest, resource, self, known) : [{ ...found, effect: 'cannot-run' }];
+  }
+
+  /** Only `holdfast data accept` needs them: for a replicated guest whose node is gone, and until the guest runs again. */
+  hasDisks({ sid, diskLocations = [] }: ResourceDefinition): boolean {
+    const { latest } = this.ports.files;
+    const guest = latest?.guests.get(sid);
+    const isStranded = guest !== undefined && isReplicated(guest) && latest?.onlineNodes.has(guest.node) === false;
+    return isStranded || diskLocations.length > 0;
+  }
+
+  /** Names its local volumes. Proxmox VE knows where they are, so there is nothing to record or to compare. */
+  async locateDisks({ sid }: ResourceDefinition): Promise<LocatedDisks> {
+    const guest = this.ports.files.latest?.guests.get(sid);
+    return new Map((guest === undefined ? [] : localVolumes(guest)).map(({ id }) => [id, null]));
   }
 
   async findUsage({ sid, cpus = 0, memoryMiB = 0 }: ResourceDefinition): Promise<UsageReader> {

@@ -170,7 +170,7 @@ export class ClusterFiles {
       const entry = guestList.ids[id];
       if (entry?.type !== (type === 'vm' ? 'qemu' : 'lxc')) return [];
       const { node, version } = entry;
-      return [{ sid, node, version: `${started} ${node} ${version}`, replicaNodes: replicas.get(id) ?? [] }];
+      return [{ sid, node, version: `${started} ${node} ${version}`, replicas: replicas.get(id) ?? [] }];
     });
     const guests = await this.#readGuests(listed);
     const basis = {
@@ -197,7 +197,7 @@ export class ClusterFiles {
   }
 
   async #readGuests(
-    listed: readonly (Pick<Guest, 'sid' | 'node' | 'replicaNodes'> & { readonly version: string })[],
+    listed: readonly (Pick<Guest, 'sid' | 'node' | 'replicas'> & { readonly version: string })[],
   ): Promise<ReadonlyMap<string, Guest>> {
     const known = this.#guestFiles;
     const changed = listed.filter(({ sid, version }) => known.get(sid)?.version !== version);

@@ -4,7 +4,7 @@ import type { DatacenterFile } from '../formats/datacenter.js';
 import type { GuestConfig } from '../formats/guests.js';
 import type { GroupsFile, ResourcesFile, RulesFile } from '../formats/ha-files.js';
 import type { ManagerStatus } from '../formats/manager-status.js';
-import type { Storages } from '../formats/storage.js';
+import type { ReplicaJob, Storages } from '../formats/storage.js';
 import type { Answer, GuestPreconditions } from '../preconditions/answer.js';
 
 export const paths = {
@@ -40,7 +40,7 @@ export interface Guest extends GuestConfig {
   readonly sid: string;
   /** The node that has its configuration file, and with it the newest data of its local volumes. */
   readonly node: string;
-  readonly replicaNodes: readonly string[];
+  readonly replicas: readonly ReplicaJob[];
   /** Null if Proxmox VE has not answered yet, or cannot. */
   readonly preconditions: GuestPreconditions | null;
   /** The content of its configuration file, and when that last changed. */

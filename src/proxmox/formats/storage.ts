@@ -1,6 +1,7 @@
-/** Reads Proxmox VE's storage.cfg and replication.cfg, as far as Holdfast needs paths and nodes from them. */
+/** Reads Proxmox VE's storage.cfg and replication.cfg, as far as Holdfast needs paths, nodes and schedules from them. */
 
 import { splitList } from '../../core/state/settings.js';
+import { longestGapMs } from './schedule.js';
 import { isOn, NoteBook, parseSections } from './sections.js';
 
 export interface Storage {
@@ -46,20 +47,34 @@ export function parseStorages(text: string): Storages {
   return new Map(storages);
 }
 
+/** A node with a replica of a guest, and the job that keeps it current. */
+export interface ReplicaJob {
+  readonly node: string;
+  /** The longest time between two runs. */
+  readonly gapMs: number;
+  /** A disabled job leaves its replica. */
+  readonly isDisabled: boolean;
+}
+
+const defaultSchedule = '*/15';
+
 /**
- * Returns the nodes that have a replica of each guest, by its number. After a recovery, the guest is on a job's target
- * until Proxmox VE reverses the job, so the source counts too.
+ * Returns the replicas of each guest, by its number. After a recovery, the guest is on a job's target until Proxmox VE
+ * reverses the job, so the source counts too.
  */
-export function parseReplicas(text: string): ReadonlyMap<string, readonly string[]> {
-  const replicas = new Map<string, string[]>();
-  for (const { id, value } of sectionsOf(text)) {
-    // A disabled job leaves its replica.
-    if (value('remove_job') !== undefined) continue;
-    const [guest = ''] = id.split('-');
-    replicas.set(guest, [
-      ...(replicas.get(guest) ?? []),
-      ...[value('target'), value('source')].flatMap((n) => n ?? []),
-    ]);
+export function parseReplicas(text: string): ReadonlyMap<string, readonly ReplicaJob[]> {
+  const replicas = new Map<string, ReplicaJob[]>();
+  const gaps = new Map<string, number>();
+  const jobs = sectionsOf(text).filter(({ value }) => value('remove_job') === undefined);
+  for (const end of ['target', 'source']) {
+    for (const { id, value, isSet } of jobs) {
+      const [guest = ''] = id.split('-');
+      const [node, schedule = defaultSchedule, known = []] = [value(end), value('schedule'), replicas.get(guest)];
+      if (node === undefined || known.some((each) => each.node === node)) continue;
+      const gapMs = gaps.get(schedule) ?? longestGapMs(schedule);
+      gaps.set(schedule, gapMs);
+      replicas.set(guest, [...known, { node, gapMs, isDisabled: isSet('disable') }]);
+    }
   }
   return replicas;
 }

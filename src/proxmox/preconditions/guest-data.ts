@@ -17,7 +17,7 @@ export function isOnSharedStorage(guest: Guest): boolean {
 
 /** True if other nodes have copies of its volumes, which lack the latest writes. */
 export function isReplicated(guest: Guest): boolean {
-  return guest.replicaNodes.length > 0 && !isOnSharedStorage(guest);
+  return guest.replicas.length > 0 && !isOnSharedStorage(guest);
 }
 
 /**
@@ -32,8 +32,9 @@ export function missingData(guest: Guest, node: string): Problem | null {
   const single = local.find(({ isReplicable }) => !isReplicable);
   if (single !== undefined)
     return problem(`its volume ${single.id} exists only on ${guest.node}`, 'move that volume to shared storage');
-  if (guest.replicaNodes.includes(node)) return null;
-  const nodes = list([...new Set([guest.node, ...guest.replicaNodes])].sort());
+  const replicaNodes = guest.replicas.map((each) => each.node);
+  if (replicaNodes.includes(node)) return null;
+  const nodes = list([...new Set([guest.node, ...replicaNodes])].sort());
   return problem(`its ZFS volumes exist only on ${nodes}`, `add a replication job to ${node}`);
 }
 

@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import type { ServiceRecord } from '../../../src/core/state/cluster-state.js';
+import { presumedOn } from '../../../src/core/state/disk-locations.js';
 import { backgroundStep, type Situation, startStep } from '../../../src/proxmox/bridge/file-steps.js';
 import type { ClusterView } from '../../../src/proxmox/cluster-view.js';
 import type { Guest } from '../../../src/proxmox/files/snapshot.js';
@@ -9,6 +10,7 @@ import {
   fenced,
   guest,
   hosts,
+  replicaOn,
   service,
   snapshot,
   stateWith,
@@ -40,7 +42,7 @@ function situation({ file, storage, log, seen, node2, resources = 'vm: 100\n' }:
 }
 
 const there = { node: 'node2' };
-const replicated = { file: { ...there, replicaNodes: ['node1'] }, storage: 'tank' };
+const replicated = { file: { ...there, replicas: [replicaOn('node1')] }, storage: 'tank' };
 const released = { type: 'node-released', nodeId: 2, bootId: 'b2' } as const;
 const shutDown = stateWith([], released);
 const handedOver = stateWith([], { type: 'node-state', nodeId: 2, state: 'unknown' }, released);
@@ -72,6 +74,16 @@ t.test('before a start', async (t) => {
     ['it is gone, and a replica is here', { ...replicated, node2: 'gone' }, 'take'],
     ['it was shut down with newer data', { ...replicated, node2: 'gone', seen: { state: shutDown } }, 'await-node'],
     ['it was shut down with shared data', { file: there, node2: 'gone', seen: { state: shutDown } }, 'take'],
+    [
+      'an operator has given up that data',
+      {
+        ...replicated,
+        node2: 'gone',
+        seen: { state: shutDown },
+        log: { diskLocations: [presumedOn(1, 'node1', 'a')] },
+      },
+      'take',
+    ],
     ['it was isolated, and has handed over', { ...replicated, node2: 'gone', seen: { state: handedOver } }, 'take'],
     ['Proxmox VE does not answer', { file: { ...there, preconditions: null }, node2: 'gone' }, 'take'],
     [

@@ -25,7 +25,7 @@ t.test('a snapshot has the guests of the files and of the log, and follows their
   write(paths.replication, 'local: 100-0\n\ttarget node2\n');
   const { guests, onlineNodes } = await files.read();
   t.strictSame([[...guests.keys()], [...onlineNodes]], [['vm:100', 'ct:200'], ['node1']]);
-  t.has(guests.get('vm:100'), { node: 'node1', cpus: 2, replicaNodes: ['node2'] });
+  t.has(guests.get('vm:100'), { node: 'node1', cpus: 2, replicas: [{ node: 'node2' }] });
   place('node1', 2, 'lock: backup\n');
   t.has((await files.read()).guests.get('vm:100'), { lock: 'backup' });
   place('node2', 2, 'cores: 3\n');

@@ -2,20 +2,20 @@
 
 import t from 'tap';
 import { parseReplicas, parseStorages, pathOf } from '../../../src/proxmox/formats/storage.js';
-import { storages } from '../../fixtures/proxmox/builders.js';
+import { replicaOn, storages } from '../../fixtures/proxmox/builders.js';
 
 t.test('both ends of a replication job have a replica, unless it is being removed', async (t) => {
   const jobs = [
     '100-0\n\ttarget b\n\tsource a',
-    '100-1\n\ttarget c',
+    '100-1\n\ttarget c\n\tschedule */1\n\tsource a',
     '101-0\n\ttarget b\n\tdisable',
     '102-0\n\ttarget b\n\tremove_job full',
   ];
   t.strictSame(
     [...parseReplicas(jobs.map((job) => `local: ${job}\n`).join('\n'))],
     [
-      ['100', ['b', 'a', 'c']],
-      ['101', ['b']],
+      ['100', [replicaOn('b'), { ...replicaOn('c'), gapMs: 60_000 }, replicaOn('a')]],
+      ['101', [{ ...replicaOn('b'), isDisabled: true }]],
     ],
   );
 });

@@ -52,10 +52,17 @@ t.test('a container on node3 with a replica on node2', needsRoot, async (t) => {
   });
 
   await t.test(
-    "starts from the replica after a power loss, with an incident that gives the replica's age",
+    'starts from an old replica after a power loss once that is accepted, with an incident that gives its age',
     async (t) => {
       await pve.placeVolume(volume, [2, 3], 3 * 3_600_000);
       await lab.run('power-off', 3);
+      await lab.until('the refusal', async () => {
+        const { state } = (await lab.service(sid)) ?? {};
+        const isRefused = /its replica on node2 is 3 h.* old/.test((await lab.holdfast(2, 'status')).out);
+        return isRefused && (state === 'recovery' || state === 'error');
+      });
+      t.strictSame(await pve.staleStarts(), []);
+      await lab.holdfast(2, 'data', 'accept', sid, 'node2', '--yes');
       await lab.untilStarted(sid, 2);
       t.strictSame(await pve.staleStarts(), [{ id: 200, node: 2 }]);
       t.match(

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { blockerOf, missingData, missingHere } from '../../../src/proxmox/preconditions/guest-data.js';
-import { answerFor, guest, nodeNames } from '../../fixtures/proxmox/builders.js';
+import { answerFor, guest, nodeNames, replicaOn } from '../../fixtures/proxmox/builders.js';
 
 t.test('the nodes that have the data of a guest on node1 with a replication job to node2', async (t) => {
   const mixed = { ...answerFor('tank'), volumes: [...answerFor('tank').volumes, ...answerFor('local').volumes] };
@@ -13,7 +13,7 @@ t.test('the nodes that have the data of a guest on node1 with a replication job 
     [mixed, '1'],
     [null, '12'],
   ] as const) {
-    const data = guest({ preconditions, replicaNodes: ['node2'] });
+    const data = guest({ preconditions, replicas: [replicaOn('node2')] });
     t.equal([1, 2, 3].filter((id) => missingData(data, `node${id}`) === null).join(''), expected);
   }
 });
@@ -35,5 +35,5 @@ t.test("a lock ends by itself, and that of a migration is Holdfast's own", async
   t.strictSame(blockerOf(guest({ lock: 'backup' }), nodeNames), { reason: 'it is locked (backup)' });
   t.equal(blockerOf(guest({ lock: 'migrate' }), nodeNames), null);
   t.match(blockerOf(guest({}, 'tank'), nodeNames), { remedy: /replicate/ });
-  t.equal(blockerOf(guest({ replicaNodes: ['node2'] }, 'tank'), nodeNames), null);
+  t.equal(blockerOf(guest({ replicas: [replicaOn('node2')] }, 'tank'), nodeNames), null);
 });

@@ -64,6 +64,11 @@ export function placementNodes(
       obstacles: new Map(report?.obstacles.flatMap(({ sid, text, prevents }) => (prevents ? [[sid, text]] : []))),
       migrationBlockers: blockers && new Map(blockers.map((each) => [each.sid, each])),
       refusedStarts: concerning('refusal'),
+      olderReplicas: new Map(
+        report?.obstacles.flatMap((each) =>
+          each.concerns === 'start' && each.isAboutData ? [[each.sid, each.text]] : [],
+        ),
+      ),
       migrationObstacles: new Map([...concerning('migration'), ...withoutRoute(input, report)]),
       // The leader has its own record of the migrations that have really failed.
       migrationRefusals: new Map(

@@ -52,6 +52,40 @@ t.test('a target that does not answer gets no VM', async (t) => {
   t.match(cluster.log.join('\n'), /node2 cannot take it, because it has not confirmed within 30 s/);
 });
 
+for (const unsharedDisks of ['refuse', 'replicated']) {
+  t.test(`a live migration waits until its target is ready, with --unshared-disks ${unsharedDisks}`, async (t) => {
+    const { cluster, world, seenFor } = await clusterWith(t, 'vm:db', ['lun', 'lun', 'lun']);
+    await cluster.holdfast('set', 'vm:db', '--unshared-disks', unsharedDisks);
+    let finish = (): void => undefined;
+    const work = () =>
+      new Promise<void>((resolve) => {
+        finish = resolve;
+      });
+    for (const nodeId of [1, 2])
+      Object.assign(world.node(nodeId).drivers.get('vm') ?? {}, { arrivalWorkFor: () => work });
+    await cluster.holdfast('migrate', 'vm:db', 'node2');
+    t.same(await seenFor(15), ['node1']);
+    finish();
+    t.same(await seenFor(12), ['node1', 'node2']);
+  });
+}
+
+t.test('a failover avoids a node that reports an older replica, without a warning', async (t) => {
+  for (const [olderId, expected] of [
+    [2, 'node3'],
+    [3, 'node2'],
+  ] as const) {
+    const { cluster, world, seenFor } = await clusterWith(t, 'vm:db', ['lun', 'lun', 'lun']);
+    const check = async () => [{ text: 'it would lose more', effect: 'starts-incomplete', isAboutData: true }];
+    Object.assign(world.node(olderId).drivers.get('vm') ?? {}, { check });
+    await world.runFor(65_000);
+    t.notMatch((await cluster.holdfast('status')).stdout, /lose more/);
+    world.node(1).powerOff();
+    await world.runFor(90_000);
+    t.same(await seenFor(1), [expected]);
+  }
+});
+
 t.test('a local container stays on its node, and add, check and status name the command', async (t) => {
   const { cluster, world, seenFor, warnings } = await clusterWith(t, 'ct:web', ['root', 'root', 'root']);
   const named = /\/vms\/ct:web.qcow2 is not shared .*'holdfast set ct:web --unshared-disks replicated'/;
