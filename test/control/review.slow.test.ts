@@ -27,7 +27,9 @@ const hosts: HostAccess = {
   askHosts: async (question) =>
     [1, 2, 3].map((id) => {
       const lacksDisk = question.kind === 'heartbeat-disk' && id > Number(question.path.at(-1));
-      return { node: `node${id}`, sightings: lacksDisk ? [{ about: 'missing', problem: 'does not exist' }] : [] };
+      const sought = (question.kind === 'precheck' && question.sought) || [];
+      const copies = sought.map(({ sid }) => ({ about: sid, problem: null, copy: 'none' }) as const);
+      return { node: `node${id}`, sightings: lacksDisk ? [{ about: 'missing', problem: 'does not exist' }] : copies };
     }),
   forward: async () => [],
   tryChannels: async ({ webhook }) => [{ channel: 'webhook', problem: webhook?.includes(':9/') ? 'refused' : null }],

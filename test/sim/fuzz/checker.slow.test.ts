@@ -211,6 +211,22 @@ t.test('a resource has to start on the data that its last run has left', async (
   t.equal(await startsElsewhere('replicated'), undefined, 'unless the operator has waived that');
 });
 
+t.test('of several copies, the one that the user has chosen has to be kept', async (t) => {
+  for (const [nodeId, rule] of [
+    [3, undefined],
+    [1, 'wrong-copy'],
+  ] as const) {
+    const { checker, ask, inject, run } = await checked(3);
+    await run(5);
+    inject({ kind: 'installed', on: [1, 2, 3], sid: 'ct:2' });
+    const body = { sid: 'ct:2', node: 'node3' };
+    checker.noteFault({ kind: 'request', node: 2, path: '/v1/resources', name: '', body });
+    ask({ ...add('ct:2'), nodeId });
+    t.equal(await run(20), rule);
+    t.ok(checker.verdict.exercised.has('wrong-copy'));
+  }
+});
+
 t.test('a stop gets the time that the operator has set, no less and no more', async (t) => {
   for (const [limitMs, rule] of [
     [30_000, undefined],
