@@ -1,13 +1,16 @@
 /**
  * Retries a resource in `error` immediately. The log has no command for that, so the resource is disabled, which clears
- * the error, and then gets its requested state back.
+ * the error, and then gets its requested state back, unless someone has requested another one meanwhile.
  */
 
 import { HoldfastError } from '../core/errors.js';
-import type { LocalNode } from '../core/node/local-node.js';
 import { beingRemoved } from '../core/state/apply/resources.js';
+import { keys } from '../core/state/basis.js';
 import type { Command } from '../core/state/cluster-state.js';
+import { checksPlans } from '../core/state/needed-version.js';
 import type { RequestedState } from '../core/state/settings.js';
+import { type Submitter, untilCurrent } from './changes/attempts.js';
+import { untilTrue } from './changes/in-flight.js';
 import { type ChangeContext, fulfilled, type PlannedChange } from './changes/planned-change.js';
 import { serviceNamed } from './known-names.js';
 
@@ -15,9 +18,10 @@ import { serviceNamed } from './known-names.js';
 export const clearingMs = 10_000;
 
 export function planRetry({ state }: Pick<ChangeContext, 'state'>, name: string): PlannedChange {
-  const { sid, state: now, requested, removing } = serviceNamed(state, name);
+  const { sid, state: now, removing, retriedAs, requested: present } = serviceNamed(state, name);
+  const requested = retriedAs ?? present;
   if (removing) throw new HoldfastError('HF_CONFLICT', beingRemoved(sid));
-  const request = (wanted: RequestedState): Command => {
+  const request = (wanted: RequestedState): Command & { type: 'resource-set' } => {
     return { type: 'resource-set', sid, changes: { requested: wanted }, unset: [] };
   };
   if (now !== 'error') return fulfilled(sid, request(requested));
@@ -31,14 +35,10 @@ export function planRetry({ state }: Pick<ChangeContext, 'state'>, name: string)
       `${sid} cannot be retried while the cluster is disarmed: run 'holdfast arm' first`,
     );
   }
-  const then = request(requested === 'stopped' ? 'stopped' : 'started');
-  return { command: request('disabled'), then, subject: sid, warnings: [], comigrated: [] };
-}
-
-interface Requester {
-  readonly node: LocalNode;
-  request(command: Command, user: string | null): Promise<number>;
-  subscribe(listener: () => void): () => void;
+  const wanted = requested === 'stopped' ? 'stopped' : 'started';
+  const command: Command = { ...request('disabled'), ...(checksPlans(state) && { retriedAs: wanted }) };
+  const then = request(wanted);
+  return { command, then, subject: sid, warnings: [], comigrated: [] };
 }
 
 /**
@@ -46,14 +46,18 @@ interface Requester {
  * @throws HF_OUTCOME_UNKNOWN if the resource may have stayed disabled; HF_CONFLICT if it is still in error
  */
 export async function finishRetry(
-  agent: Requester,
-  sid: string,
+  agent: Submitter,
+  { subject: sid, command }: Pick<PlannedChange, 'subject' | 'command'>,
   then: Command,
   user: string | null,
   limitMs = clearingMs,
 ): Promise<number> {
-  const isCleared = await untilCleared(agent, sid, limitMs);
-  const index = await agent.request(then, user).catch((error: Error) => {
+  const resource = () => agent.node.log.committed.services[sid];
+  const isCleared = await untilTrue(agent, () => resource()?.state !== 'error', limitMs);
+  const index = await untilCurrent(agent, undefined, async (begin) => {
+    const isOvertaken = 'retriedAs' in command && (resource()?.retriedAs === undefined || resource()?.removing);
+    return isOvertaken ? agent.node.log.record.commitIndex : begin().submit(then, [keys.resource(sid)], user);
+  }).catch((error: Error) => {
     const text = `${sid} is now disabled, and may stay disabled, because it could not be re-enabled (${error.message})`;
     throw new HoldfastError('HF_OUTCOME_UNKNOWN', `${text}: run 'holdfast enable ${sid}'`, { cause: error });
   });
@@ -62,21 +66,4 @@ export async function finishRetry(
   const name = nodes[services[sid]?.nodeId ?? 0]?.name ?? 'its node';
   const text = `${sid} is still in error, because ${name} has not stopped what may be left of it: check ${name}`;
   throw new HoldfastError('HF_CONFLICT', text);
-}
-
-/** Resolves with false if the resource is still in error after that time. */
-function untilCleared(agent: Requester, sid: string, limitMs: number): Promise<boolean> {
-  const isCleared = (): boolean => agent.node.log.committed.services[sid]?.state !== 'error';
-  if (isCleared()) return Promise.resolve(true);
-  return new Promise((resolve) => {
-    const end = (): void => {
-      clearTimeout(timer);
-      unsubscribe();
-      resolve(isCleared());
-    };
-    const timer = setTimeout(end, limitMs);
-    const unsubscribe = agent.subscribe(() => {
-      if (isCleared()) end();
-    });
-  });
 }

@@ -7,6 +7,7 @@
 import * as z from 'zod';
 import { isIdentifier, isWebhook, loggedNodeNamePattern, parameterNamePattern, sidPattern } from '../core/names.js';
 import type { Entry, Snapshot } from '../core/protocol/messages.js';
+import { longestHoldMs, maxReads } from '../core/state/basis.js';
 import { claimKinds } from '../core/state/claim-index.js';
 import { longestShutdownWaitS, shutdownPhases } from '../core/state/cluster-shutdown.js';
 import { type Command, fencingProofs, limits, rescues } from '../core/state/cluster-state.js';
@@ -287,6 +288,7 @@ const batchParts = [
     unset: z.array(parameterName).max(limits.parameters),
     edit: z.exactOptional(z.strictObject({ summary: longText, expectUid: count.nullable() })),
     claims: z.exactOptional(claims),
+    retriedAs: z.exactOptional(settings.requested),
   }),
   z.strictObject({ type: z.literal('resource-remove'), sid, purge: z.boolean() }),
   z.strictObject({ type: z.literal('group-set'), group, mode: z.enum(['add', 'set']) }),
@@ -305,7 +307,7 @@ const batchParts = [
 /** Each item can be changed, and another removed. */
 const maxBatchParts = 2 * (limits.services + limits.groups + limits.rules + limits.fenceDevices);
 
-export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
+const loggedCommand = z.discriminatedUnion('type', [
   ...batchParts,
   z.strictObject({
     type: z.literal('batch'),
@@ -422,12 +424,28 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('service-forget'), sid, expectUid: count }),
 ]);
 
+const basis = z.exactOptional(
+  z.strictObject({
+    index: count,
+    reads: z.array(longText).max(maxReads),
+    list: z.exactOptional(shortText),
+    holdMs: z.exactOptional(count.max(longestHoldMs)),
+  }),
+);
+const [firstCommand, ...otherCommands] = loggedCommand.options;
+const withBasis = (option: z.ZodObject) => option.extend({ basis });
+/** A command as it is requested. `withBasis` loses the types of the fields, which `entriesSchema` checks. */
+export const commandSchema = z.discriminatedUnion('type', [
+  withBasis(firstCommand),
+  ...otherCommands.map(withBasis),
+]) as z.ZodType as z.ZodType<Command>;
+
 /** Times beyond this are not valid dates in JavaScript. */
 const lastDateMs = 8.64e15;
 const entry = z.strictObject({
   index: count,
   epoch: count,
-  command: commandSchema,
+  command: loggedCommand,
   origin: z.strictObject({ nodeId: count, requestId: shortText }).nullable(),
   wallMs: z.number().min(-lastDateMs).max(lastDateMs),
 });
@@ -477,6 +495,7 @@ const serviceRecord = z.strictObject({
   revision,
   isInterrupted: z.exactOptional(z.literal(true)),
   isRestarting: z.exactOptional(z.literal(true)),
+  retriedAs: z.exactOptional(settings.requested),
   probePausedUntilMs: z.exactOptional(count),
   pendingChange: z.exactOptional(z.strictObject({ agent: shortText, parameters, claims: z.exactOptional(claims) })),
   isProbing: z.exactOptional(z.literal(true)),

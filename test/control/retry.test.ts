@@ -9,7 +9,13 @@ import { add } from '../fixtures/core/add-resource.js';
 import { clusterWithService } from '../fixtures/sim/simulated-cluster.js';
 import { controlOf } from '../fixtures/sim/simulated-status.js';
 
-const enable: Command = { type: 'resource-set', sid: 'ocf:web', changes: { requested: 'started' }, unset: [] };
+const enable: Command & { type: 'resource-set' } = {
+  type: 'resource-set',
+  sid: 'ocf:web',
+  changes: { requested: 'started' },
+  unset: [],
+};
+const disabled = { subject: 'ocf:web', command: { ...enable, changes: { requested: 'disabled' } } } as const;
 
 /** A resource in error whose requests are answered as the test wants. */
 async function broken(answer: (command: Command) => Promise<number>) {
@@ -19,18 +25,24 @@ async function broken(answer: (command: Command) => Promise<number>) {
   agent.request(add('ocf:web', { maxRelocate: 0 })).catch(() => undefined);
   await settle();
   const asked: Command[] = [];
-  const request = (command: Command): Promise<number> => {
+  const request = ({ basis: _, ...command }: Command): Promise<number> => {
     asked.push(command);
     return answer(command);
   };
   const { node } = agent;
   t.equal(node.log.committed.services['ocf:web']?.state, 'error');
-  return { node, request, asked, subscribe: (listener: () => void) => agent.subscribe(listener) };
+  return {
+    node,
+    request,
+    asked,
+    managerInput: () => agent.managerInput(),
+    subscribe: (listener: () => void) => agent.subscribe(listener),
+  };
 }
 
 t.test('a resource that cannot be re-enabled is reported as disabled', async (t) => {
   const agent = await broken(() => Promise.reject(new HoldfastError('HF_NO_QUORUM', 'there is no quorum')));
-  await t.rejects(finishRetry(agent, 'ocf:web', enable, null, 1), {
+  await t.rejects(finishRetry(agent, disabled, enable, null, 1), {
     code: 'HF_OUTCOME_UNKNOWN',
     message: /is now disabled, and may stay disabled, .* \(there is no quorum\): run 'holdfast enable ocf:web'$/,
   });
@@ -38,7 +50,7 @@ t.test('a resource that cannot be re-enabled is reported as disabled', async (t)
 
 t.test('a resource whose error is not cleared is re-enabled anyway', async (t) => {
   const agent = await broken(() => Promise.resolve(9));
-  await t.rejects(finishRetry(agent, 'ocf:web', enable, null, 1), {
+  await t.rejects(finishRetry(agent, disabled, enable, null, 1), {
     code: 'HF_CONFLICT',
     message: /ocf:web is still in error, because node1 has not stopped what may be left of it/,
   });

@@ -27,6 +27,7 @@ import type { ErrorAnswer, Failure } from './change-list.js';
 import { previewDigest, refuseOutdated } from './consent.js';
 import { Draft } from './draft.js';
 import type { HostAccess, PlannedChange, RowContext } from './planned-change.js';
+import { readsOf } from './reads.js';
 import { stackNamed } from './stacks.js';
 import { type ChangePath, changeTable, type Mutation } from './table.js';
 import { changesNothing } from './unchanged.js';
@@ -193,7 +194,8 @@ export class ChangePlanner {
   ): Promise<PlannedChange> {
     const planned = await changeTable[path].plan(context, name, body);
     const isNone = planned.then === undefined && changesNothing(context.state, planned.command);
-    const change: PlannedChange = isNone ? { ...planned, unchanged: true } : planned;
+    const reads = context.isReal && { reads: readsOf(path, context.state, planned.command) };
+    const change: PlannedChange = { ...planned, ...reads, ...(isNone && { unchanged: true }) };
     const refusal = this.vetoOf(change) ?? this.#agent.whyTooNew(change.command);
     if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);
     // An addition has been reviewed before anything was fixed for it.

@@ -8,12 +8,14 @@ import { Guests } from '../guests.js';
 import { finishRetry } from '../retry.js';
 import { createWork } from '../work.js';
 import { inPlace, submitWithWarnings, type Workers } from '../workers.js';
+import { type Attempt, Outdated, untilCurrent } from './attempts.js';
 import { type ErrorAnswer, failed, inRounds } from './change-list.js';
 import { ChangePlanner, distinct, type ListPreview, type PlanningPorts, type Rehearsal } from './change-planner.js';
-import { previewDigest, refuseOutdated } from './consent.js';
+import { previewDigest, previewOutdated, refuseOutdated } from './consent.js';
 import { forcedQuorumPlan } from './forced-quorum.js';
 import { InFlight } from './in-flight.js';
 import { noHosts, type PlannedChange } from './planned-change.js';
+import { everything, joined } from './reads.js';
 import { type Mutation, parseMutation } from './table.js';
 
 export interface Committed {
@@ -83,14 +85,35 @@ export class ClusterChanges {
   }
 
   async #commit(mutation: Mutation, user: string | null, signal?: AbortSignal, digest?: string): Promise<Committed> {
-    // A change that is about to be committed may alter the effect. Without quorum, none is.
-    if (digest !== undefined && mutation.path !== '/v1/force-quorum') await this.#inFlight.now()?.();
-    const earlier = this.#inFlight.now();
-    let submitted = await this.#submit(mutation, user, signal, digest);
-    if (submitted.change.unchanged && earlier !== null)
-      submitted = await earlier().then(() => this.#submit(mutation, user, signal, digest));
-    const { change, committed, sideEffects } = submitted;
-    return withWarnings(await this.#finish(change, await committed, user), sideEffects);
+    // This is the last resort of a broken cluster, so it depends on as little as possible.
+    if (mutation.path === '/v1/force-quorum') {
+      const change = await this.#planner.plan(mutation);
+      if (digest !== undefined) refuseOutdated(unforecast, digest);
+      return this.#finish(change, await this.#agent.request(change.command, user), user);
+    }
+    // A change that is about to be committed may alter the effect.
+    if (digest !== undefined) await this.#inFlight.now()?.();
+    const { change, index, sideEffects } = await untilCurrent(this.#agent, signal, async (begin) => {
+      const submit = () => this.#submit(mutation, user, begin, signal, digest);
+      const earlier = this.#inFlight.now();
+      let submitted = await submit();
+      if (submitted.change.unchanged && earlier !== null) submitted = await earlier().then(submit);
+      return { ...submitted, index: await submitted.committed };
+    });
+    return withWarnings(await this.#finish(change, index, user), sideEffects);
+  }
+
+  #submit(mutation: Mutation, user: string | null, begin: () => Attempt, signal?: AbortSignal, digest?: string) {
+    return this.#workers.run('change', signal, async (work) => {
+      const attempt = begin();
+      if (digest !== undefined) await work.confirm(mutation, digest);
+      // Whether the node is still heard has to be decided from what the agent knows now, and not from a copy.
+      const planner = mutation.path === '/v1/nodes/{node}/confirm-off' ? this.#planner : work;
+      const change = await planner.plan(mutation);
+      const submit = () => this.#request(change, () => attempt.submit(change.command, readsIn(change), user));
+      if (change.unchanged) return { change, committed: submit(), sideEffects: [] };
+      return { change, ...(await submitWithWarnings(work, [change.command], submit)) };
+    });
   }
 
   /**
@@ -105,58 +128,78 @@ export class ClusterChanges {
     digest?: string,
   ): Promise<(Committed | ErrorAnswer)[]> {
     await this.#inFlight.now()?.();
-    const { committed, sideEffects } = await this.#workers.run('change', signal, async (work) => {
-      if (digest !== undefined) await work.confirmAll(mutations, digest);
-      const planned = await work.planAll(mutations);
-      const commands = planned.flatMap((each) => ('error' in each || each.unchanged ? [] : each.command));
-      return submitWithWarnings(work, commands, () => this.#commitAll(planned, user, signal));
+    const results: (Committed | ErrorAnswer)[] = [];
+    const sideEffects: string[] = [];
+    const commitRest = async (begin: () => Attempt): Promise<void> => {
+      // The digest is that of the whole list, so it says nothing about a part.
+      if (digest !== undefined && results.length > 0) throw previewOutdated();
+      const rest = mutations.slice(results.length);
+      const submitted = await this.#workers.run('change', signal, async (work) => {
+        const attempt = begin();
+        if (digest !== undefined) await work.confirmAll(rest, digest);
+        const planned = await work.planAll(rest);
+        const commands = planned.flatMap((each) => ('error' in each || each.unchanged ? [] : each.command));
+        return submitWithWarnings(work, commands, () => this.#commitAll(planned, user, attempt, signal));
+      });
+      const answered = await submitted.committed;
+      const isComplete = answered.length === rest.length;
+      if (isComplete || answered.some(mayBeMade)) {
+        results.push(...answered);
+        sideEffects.push(...submitted.sideEffects);
+      }
+      if (!isComplete) throw new Outdated();
+    };
+    await untilCurrent(this.#agent, signal, commitRest).catch((error: unknown) => {
+      if (results.length === 0) throw error;
+      results.push(...mutations.slice(results.length).map(() => failed(error)));
     });
-    const results = await committed;
-    const last = results.findLast((each) => !('error' in each || each.unchanged));
+    const last = results.findLast(isMade);
     return results.map((each) => (each === last && !('error' in each) ? withWarnings(each, sideEffects) : each));
   }
 
-  async #commitAll(planned: readonly (PlannedChange | ErrorAnswer)[], user: string, signal: AbortSignal | undefined) {
-    const commit = async (change: PlannedChange) => this.#finish(change, await this.#request(change, user), user);
+  /** Returns the results up to the first change that is outdated. The leader then refuses all later ones too. */
+  async #commitAll(
+    planned: readonly (PlannedChange | ErrorAnswer)[],
+    user: string,
+    attempt: Attempt,
+    signal: AbortSignal | undefined,
+  ): Promise<(Committed | ErrorAnswer)[]> {
     const accepted = planned.filter((each): each is PlannedChange => !('error' in each));
+    const first = accepted.find(({ unchanged }) => !unchanged);
+    const outdated = new Set<PlannedChange | ErrorAnswer>();
+    const commit = async (change: PlannedChange): Promise<Committed | ErrorAnswer> => {
+      // The first one stands for the whole list, so that a list which is outdated from the start is not made in part.
+      const reads = change === first ? joined(...accepted.map(readsIn)) : readsIn(change);
+      try {
+        const index = await this.#request(change, () => attempt.submitListed(change.command, reads, user));
+        return await this.#finish(change, index, user);
+      } catch (error) {
+        if (error instanceof Outdated) outdated.add(change);
+        return failed(error);
+      }
+    };
     const made = await inRounds<PlannedChange, Committed>(accepted, {
       size: maxAtOnce,
-      make: (round) => Promise.all(round.map((change) => commit(change).catch(failed))),
+      make: async (round) =>
+        outdated.size > 0 ? round.map(() => failed(new Outdated())) : Promise.all(round.map(commit)),
       nameOf: ({ subject }) => subject,
       signal,
     });
-    return planned.flatMap((each) => ('error' in each ? each : made.splice(0, 1)));
+    const results = planned.flatMap((each) => ('error' in each ? each : made.splice(0, 1)));
+    const at = planned.findIndex((each) => outdated.has(each));
+    // An answer may have been lost, and what may have been made is never submitted again.
+    return at < 0 || results.slice(at).some(mayBeMade) ? results : results.slice(0, at);
   }
 
-  async #request({ command, unchanged }: PlannedChange, user: string | null): Promise<number> {
-    return unchanged
-      ? this.#agent.node.log.record.commitIndex
-      : this.#inFlight.track(this.#agent.request(command, user));
+  async #request({ unchanged }: PlannedChange, submit: () => Promise<number>): Promise<number> {
+    return unchanged ? this.#agent.node.log.record.commitIndex : this.#inFlight.track(submit());
   }
 
   /** @param first the log index of the change's command */
   async #finish(change: PlannedChange, first: number, user: string | null): Promise<Committed> {
     const { subject, comigrated, unchanged, then, warnings } = change;
-    const index = then === undefined ? first : await finishRetry(this.#agent, subject, then, user);
+    const index = then === undefined ? first : await finishRetry(this.#agent, change, then, user);
     return { index, subject, comigrated, ...(unchanged && { unchanged }), warnings: distinct(warnings) };
-  }
-
-  async #submit(mutation: Mutation, user: string | null, signal: AbortSignal | undefined, digest: string | undefined) {
-    // This is the last resort of a broken cluster, so it depends on as little as possible.
-    if (mutation.path === '/v1/force-quorum') {
-      const change = await this.#planner.plan(mutation);
-      if (digest !== undefined) refuseOutdated(unforecast, digest);
-      return { change, committed: this.#agent.request(change.command, user), sideEffects: [] };
-    }
-    return this.#workers.run('change', signal, async (work) => {
-      if (digest !== undefined) await work.confirm(mutation, digest);
-      // Whether the node is still heard has to be decided from what the agent knows now, and not from a copy.
-      const planner = mutation.path === '/v1/nodes/{node}/confirm-off' ? this.#planner : work;
-      const change = await planner.plan(mutation);
-      const submit = () => this.#request(change, user);
-      if (change.unchanged) return { change, committed: submit(), sideEffects: [] };
-      return { change, ...(await submitWithWarnings(work, [change.command], submit)) };
-    });
   }
 
   /** Checks a change that is about to be made, and returns its command. */
@@ -190,6 +233,18 @@ export class ClusterChanges {
   rehearse(mutations: readonly Mutation[], signal?: AbortSignal): Promise<Rehearsal> {
     return this.#workers.run('preview', signal, async (work) => work.rehearse(mutations));
   }
+}
+
+function readsIn({ reads }: PlannedChange): readonly string[] {
+  return reads ?? everything;
+}
+
+function isMade(result: Committed | ErrorAnswer): boolean {
+  return !('error' in result || result.unchanged);
+}
+
+function mayBeMade(result: Committed | ErrorAnswer): boolean {
+  return 'error' in result ? result.error.code === 'HF_OUTCOME_UNKNOWN' : !result.unchanged;
 }
 
 function withWarnings(committed: Committed, more: readonly string[]): Committed {

@@ -32,8 +32,11 @@ function hashOf(text: string): string {
 
 /** @throws HF_PREVIEW_OUTDATED unless the present preview has the digest that was confirmed */
 export function refuseOutdated(present: Pick<Preview, 'digest'>, confirmed: string): void {
-  if (present.digest === confirmed) return;
-  throw new HoldfastError(
+  if (present.digest !== confirmed) throw previewOutdated();
+}
+
+export function previewOutdated(): HoldfastError {
+  return new HoldfastError(
     'HF_PREVIEW_OUTDATED',
     'nothing was changed, because the cluster has changed since the preview, and the effect would now be different: preview the change again',
   );

@@ -37,24 +37,30 @@ export class InFlight {
     return last !== undefined && last.index > commitIndex ? last.index : null;
   }
 
-  #untilCommitted(index: number): Promise<void> {
+  async #untilCommitted(index: number): Promise<void> {
     const isDone = (): boolean => this.#agent.node.log.record.commitIndex >= index || this.#lastIndex() === null;
-    if (isDone()) return Promise.resolve();
-    return new Promise((resolve, reject) => {
-      const end = (): void => {
-        clearTimeout(timer);
-        unsubscribe();
-        if (isDone()) resolve();
-        else
-          reject(
-            new HoldfastError(
-              'HF_BUSY',
-              'nothing was changed, because an earlier change is not committed yet: try again',
-            ),
-          );
-      };
-      const timer = setTimeout(end, patienceMs);
-      const unsubscribe = this.#agent.subscribe(() => isDone() && end());
-    });
+    if (await untilTrue(this.#agent, isDone, patienceMs)) return;
+    throw new HoldfastError(
+      'HF_BUSY',
+      'nothing was changed, because an earlier change is not committed yet: try again',
+    );
   }
+}
+
+export interface Eventful {
+  subscribe(listener: () => void): () => void;
+}
+
+/** Tests a condition after each event of the agent. Resolves with false if it still does not hold after that time. */
+export function untilTrue(agent: Eventful, holds: () => boolean, limitMs: number): Promise<boolean> {
+  if (holds()) return Promise.resolve(true);
+  return new Promise((resolve) => {
+    const end = (): void => {
+      clearTimeout(timer);
+      unsubscribe();
+      resolve(holds());
+    };
+    const timer = setTimeout(end, limitMs);
+    const unsubscribe = agent.subscribe(() => holds() && end());
+  });
 }

@@ -79,6 +79,8 @@ export interface PlannedChange {
   readonly preview?: Preview;
   /** The client accepts what the checks object to. */
   readonly isForced?: boolean;
+  /** What the plan depends on (reads.ts). Absent: everything. */
+  readonly reads?: readonly string[];
 }
 
 export function planned(subject: string, command: Command, warnings: readonly string[] = []): PlannedChange {

@@ -181,9 +181,12 @@ export function changedMeanwhile(): HoldfastError {
   return new HoldfastError('HF_CONFLICT', text);
 }
 
-/** Omits TPM state, which a guest may change between the preview and its confirmation. */
+/**
+ * Omits what this node has found out about a new resource, as opposed to what the document says. A guest may change its TPM
+ * state between the preview and its confirmation, and a driver may know more about the disks by then.
+ */
 export function digestOf(command: Command): string {
-  const shown = partsOf(command).map((part) => ({ ...part, tpm: undefined }));
+  const shown = partsOf(command).map((part) => ({ ...part, tpm: undefined, diskLocations: undefined }));
   return createHash('sha256')
     .update(JSON.stringify({ ...command, parts: shown }))
     .digest('hex');

@@ -152,7 +152,8 @@ async function planChange(
   wanted: ResourceSettings,
 ): Promise<BatchPart | null> {
   const { sid, agent, parameters, definition } = asConfigured(known);
-  const requested = configuredState(known);
+  // A file that disables the resource has to end a retry, which would enable it again.
+  const requested = (wanted.requested === 'disabled' && known.retriedAs) || configuredState(known);
   const present: ResourceSettings = { ...settingsOf(known), agent, parameters, definition, requested };
   const { requires, after } = orderOfRemovals(context.state, known);
   const kept = { requires: [...wanted.requires, ...requires], after: [...wanted.after, ...after] };

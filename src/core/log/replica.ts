@@ -10,6 +10,7 @@ import { believed } from './epochs.js';
 import type { Log } from './log.js';
 import type { Peers, RingVote } from './membership.js';
 import { newQuorumHold, type QuorumHold, suspendHold } from './quorum-hold.js';
+import type { RecentChanges } from './recent-changes.js';
 
 /**
  * One node's part in log replication (§3). This file holds its state. The protocol is in view-change.ts (how a node
@@ -207,6 +208,8 @@ export interface Leadership {
   undeliveredSinceMs: number;
   /** The state before `nextIndex`, on which commands are tried, and the committed state that it was copied from. */
   trial?: { readonly state: ClusterState; readonly base: ClusterState; nextIndex: number } | undefined;
+  /** What the requests in this view have changed. Absent until there is a command to order. */
+  recent?: RecentChanges;
 }
 
 /** Answers to a candidate, each with the id of its sender. */

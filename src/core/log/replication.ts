@@ -32,6 +32,7 @@ import { whyTooNew } from './compatibility.js';
 import { storingIds } from './device-views.js';
 import { isSuperseded } from './forced-quorum.js';
 import { amend, append, commitTo, flawOf, follows, isOutdated, lastIndex, withAllEntries } from './log.js';
+import { admits, noRecentChanges, noteOrdered, noteRefused, type RecentChanges } from './recent-changes.js';
 import { refuseMessage } from './refusing.js';
 import {
   deviceCounts,
@@ -112,7 +113,9 @@ export function onRequest(
     refuseMessage(replica, fromId, `only the leader decides on the command ${command.type}`, context, effects);
     return;
   }
+  const recent = replica.leadership?.phase === 'active' ? recentChangesOf(replica.leadership) : null;
   const answer = (code: ErrorCode, message: string): void => {
+    if (recent !== null) noteRefused(recent, command);
     effects.push({ type: 'send', message: { type: 'refusal', to: fromId, requestId, code, message } });
   };
   const tooNew = whyTooNew(replica, context.participants, command);
@@ -120,10 +123,19 @@ export function onRequest(
     answer('HF_CONFLICT', tooNew);
     return;
   }
+  if (recent !== null && !admits(recent, fromId, command, context.nowMs)) {
+    answer('HF_PREVIEW_OUTDATED', 'nothing was changed, because another change has come first');
+    return;
+  }
   if (propose(replica, [{ command, origin: { nodeId: fromId, requestId } }], context, effects)) return;
   const isReady = leads(replica) && isSound(replica);
   const why = isReady ? 'too many changes are in progress' : 'the leader is not ready';
   answer(isReady ? 'HF_BUSY' : 'HF_NO_QUORUM', `${why}, so nothing was changed: try again`);
+}
+
+function recentChangesOf(leadership: Leadership): RecentChanges {
+  leadership.recent ??= noRecentChanges(leadership.baseIndex);
+  return leadership.recent;
 }
 
 /** The leader has refused a request of this node. */
@@ -163,8 +175,12 @@ export function propose(
   const commands: Proposal[] = [];
   for (const proposal of readable) {
     const index = leadership.nextIndex + commands.length;
-    if (passesTrial(replica, leadership, proposal.command, index, context.nowMs, effects)) commands.push(proposal);
-    else if (proposal.origin !== null) {
+    const command = withoutBasis(proposal.command);
+    if (passesTrial(replica, leadership, command, index, context.nowMs, effects)) {
+      commands.push({ ...proposal, command });
+      if (proposal.origin !== null) noteOrdered(recentChangesOf(leadership), proposal.command, index);
+    } else if (proposal.origin !== null) {
+      noteRefused(recentChangesOf(leadership), proposal.command);
       const { nodeId: to, requestId } = proposal.origin;
       const message = "nothing was changed, because this change triggers a bug in Holdfast: see 'holdfast status'";
       effects.push({ type: 'send', message: { type: 'refusal', to, requestId, code: 'HF_INTERNAL', message } });
@@ -185,6 +201,12 @@ export function propose(
   const message: Message = { type: 'append', epoch: leadership.epoch, entries, commitIndex };
   effects.push({ type: 'send', message });
   return true;
+}
+
+function withoutBasis(command: Command): Command {
+  if (command.basis === undefined) return command;
+  const { basis: _, ...logged } = command;
+  return logged;
 }
 
 /** Applies a command to the leader's copy of the state. Once it is in the log, an exception would halt every node. */

@@ -264,6 +264,8 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
   readonly isProbing?: true;
   /** It is requested to stop only for a restart, and to start again once it has. Absent if not. */
   readonly isRestarting?: true;
+  /** It is disabled only for a retry, which then requests this state. Absent once any state has been requested. */
+  readonly retriedAs?: RequestedState;
   /** Its health probe is not run before this time of its node's wall clock. Absent unless an operator has paused it. */
   readonly probePausedUntilMs?: number;
   /** What it gets as soon as it has stopped (pending-change.ts). It may contain secrets. Absent if nothing. */
@@ -349,8 +351,22 @@ export interface Group {
 export const fencingProofs = ['takeover', 'reboot', 'operator', 'device', 'found-off'] as const;
 export type FencingProof = (typeof fencingProofs)[number];
 
+/** What a requested command was planned on. basis.ts has the keys of `reads`. */
+export interface Basis {
+  /** The commit index of the state that the planner has seen. */
+  readonly index: number;
+  readonly reads: readonly string[];
+  /** The same for all changes of a list. Each was planned on top of those before it, so they do not outdate it. */
+  readonly list?: string;
+  /** The change has been outdated before. If it is again, others are held off for so long, while it is planned anew. */
+  readonly holdMs?: number;
+}
+
 /** An entry of the log. `proposers.ts` says who may propose which. */
-export type Command = SingleCommand | { readonly type: 'batch'; readonly parts: readonly BatchPart[] };
+export type Command = (SingleCommand | { readonly type: 'batch'; readonly parts: readonly BatchPart[] }) & {
+  /** Only in a request. The leader checks it, and leaves it out of the log. */
+  readonly basis?: Basis;
+};
 
 /** The commands that can be part of a batch, which takes effect as a whole or not at all. */
 export const batchPartTypes = [
@@ -397,6 +413,7 @@ export type SingleCommand =
       readonly unset: readonly string[];
       readonly edit?: DefinitionEdit;
       readonly claims?: readonly Claim[];
+      readonly retriedAs?: RequestedState;
     }
   /** `purge`: also remove it from rules, and from `requires` and `after` of other resources. */
   | { readonly type: 'resource-remove'; readonly sid: string; readonly purge: boolean }

@@ -54,6 +54,10 @@ export const countsCrashesPerHost = from(6);
 /** Only an operator gives a resource `unshared-disks warn` or `on-migrate-failure relocate`, or sets `freeze-limit`. */
 export const hasSafeDefaults = from(6);
 
+const basisSince = 7;
+/** A request may have a `basis`, and a `ServiceRecord` `retriedAs`. */
+export const checksPlans = from(basisSince);
+
 /** The newest feature that a command uses. */
 export interface Need {
   readonly version: number;
@@ -64,10 +68,10 @@ export interface Need {
 export function needOf(command: Command): Need {
   const own = { version: commandsSince[command.type] ?? 1, feature: `the command ${command.type}` };
   const claims = 'claims' in command ? [{ version: 7, feature: 'the record of claims' }] : [];
-  return [...claims, ...needsOfFields(command)].reduce(
-    (newest, need) => (need.version >= newest.version ? need : newest),
-    own,
-  );
+  const isConditional = command.basis !== undefined || 'retriedAs' in command;
+  const ofBasis = isConditional ? [{ version: basisSince, feature: 'a conditional change' }] : [];
+  const needs = [...claims, ...ofBasis, ...needsOfFields(command)];
+  return needs.reduce((newest, need) => (need.version >= newest.version ? need : newest), own);
 }
 
 export function versionNeededBy(command: Command): number {

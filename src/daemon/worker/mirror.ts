@@ -66,7 +66,8 @@ export class MirrorSource {
   /** Leaves out what the worker derives or fetches, and earlier states, which only the log's protocol needs. */
   #copyOfNode(node: LocalNode): unknown {
     const { cluster } = node;
-    const omitted = new Set([cluster?.lrm, cluster?.manager.index, cluster?.heartbeats.serviceLoads]);
+    const recent = cluster?.replica.leadership?.recent;
+    const omitted = new Set([cluster?.lrm, cluster?.manager.index, cluster?.heartbeats.serviceLoads, recent]);
     const isOmitted = (value: object): boolean =>
       typeof value === 'function' || (omitted as Set<unknown>).has(value) || collections.every((name) => name in value);
     const [before, kept] = [this.#kept, new Map<object, number>()];

@@ -53,6 +53,7 @@ type Flag =
   | 'wasForced'
   | 'isInterrupted'
   | 'isRestarting'
+  | 'retriedAs'
   | 'probePausedUntilMs'
   | 'pendingChange'
   | 'removal'
@@ -194,7 +195,7 @@ export function setResource(
 /** Returns the record with the changes, or the refusal if its own state does not allow them. */
 export function changedResource(
   state: ClusterState,
-  { sid, changes, unset, edit, claims }: Command & { type: 'resource-set' },
+  { sid, changes, unset, edit, claims, retriedAs }: Command & { type: 'resource-set' },
   index: number,
 ): ServiceRecord | ApplyResult {
   const service = state.services[sid];
@@ -214,11 +215,12 @@ export function changedResource(
   if (kept.length > limits.parameters) {
     return refuse('HF_ARGUMENT', `${sid} may have at most ${limits.parameters} parameters: remove some with --unset`);
   }
-  const overridden: Flag[] = changes.requested === undefined ? [] : ['isRestarting', 'isInterrupted'];
+  const overridden: Flag[] = changes.requested === undefined ? [] : ['isRestarting', 'isInterrupted', 'retriedAs'];
   if (changes.cpus !== undefined || changes.memoryMiB !== undefined) overridden.push('mayBeResized');
   const changed = {
     ...without(service, overridden),
     ...settings,
+    ...(retriedAs && { retriedAs }),
     // An edit is not an operator's request, so it leaves a stop as it is.
     ...(edit === undefined && { stopFailed: false, stopTimeoutS: null }),
     // The operator requests another state, so earlier failures no longer count.
@@ -340,7 +342,7 @@ export function stopResource(state: ClusterState, command: Command & { type: 're
     );
   }
   state.services[sid] = {
-    ...without(service, ['isInterrupted', 'isRestarting']),
+    ...without(service, ['isInterrupted', 'isRestarting', 'retriedAs']),
     requested: 'stopped',
     stopTimeoutS: timeoutS,
     stopFailed: false,
