@@ -17,6 +17,7 @@ import { runProcess } from '../../../../src/host/os/process.js';
 import type { OperationResult, ResourceOperation } from '../../../../src/ports/resource-driver.js';
 import { definition, FakeOcfRoot, plainMetaData } from '../../../fixtures/drivers/fake-ocf-agents.js';
 import { isAlive } from '../../../fixtures/host/live-process.js';
+import { patienceMs } from '../../../fixtures/patience.js';
 
 const fake = new FakeOcfRoot();
 t.teardown(() => fake.remove());
@@ -252,7 +253,7 @@ t.test('a daemon that keeps the output open is neither waited for nor killed', a
 
 t.test('endless output neither blocks nor fills the memory', async (t) => {
   fake.agent('chatty', 'head -c 20000000 /dev/zero | tr "\\0" x; echo "ERROR: the end" >&2; exit 1');
-  t.match((await driver.run('start', definition('chatty'))).detail, /: the end$/);
+  t.match((await driver.run('start', definition('chatty'), patienceMs)).detail, /: the end$/);
   const file = fake.script('flood', '#!/bin/sh\nyes >&2 & yes');
   const end = await runProcess({ file, args: [], environment: {}, timeoutMs: 500, killGraceMs, keepBytes: 16_384 });
   t.equal(end.kind, 'timeout');
