@@ -5,6 +5,7 @@ import { parseMutation } from '../../src/control/changes/table.js';
 import { follow } from '../../src/core/lrm/follow.js';
 import { observe } from '../../src/core/lrm/lrm.js';
 import { newResource } from '../../src/core/state/apply/resources.js';
+import type { Claim } from '../../src/core/state/claim-index.js';
 import type { Rule, ServiceRecord } from '../../src/core/state/cluster-state.js';
 import type { ResourceDriver } from '../../src/ports/resource-driver.js';
 import type { HostedAgent } from '../../src/sim/world/agent.js';
@@ -17,12 +18,21 @@ const additions = 30;
 /** Routine monitors are no cost of an addition, so none becomes due. */
 const monitorIntervalMs = 3_600_000;
 
+/** Each VM has a logical volume, and all of those are on one LUN. */
+function claimsOf(sid: string): Claim[] {
+  return [
+    { kind: 'workload', id: sid },
+    { kind: 'disk', id: `lvm:${sid}`, parents: ['wwid:1'] },
+  ];
+}
+
 /** Returns a driver whose operations take no time. */
 export function newDriver(): ResourceDriver {
   const running = new Set<string>();
   return {
     type: 'vm',
     validate: async () => undefined,
+    claimsOf: async ({ sid }) => claimsOf(sid),
     monitorIntervalMs: async () => monitorIntervalMs,
     run: async (operation, { sid }) => {
       if (operation === 'start') running.add(sid);
@@ -75,7 +85,11 @@ export async function populatedWorld(services: number, rules: readonly Rule[] = 
 function populate({ nodes, state }: World, services: number, rules: readonly Rule[]): void {
   const records = Array.from({ length: services }, (_, i): ServiceRecord => {
     const nodeId = (i % nodeIds.length) + 1;
-    const added = newResource(state, { type: 'resource-add', sid: sidOf(i), nodeId, ...settings }, 1);
+    const added = newResource(
+      state,
+      { type: 'resource-add', sid: sidOf(i), nodeId, ...settings, claims: claimsOf(sidOf(i)) },
+      1,
+    );
     return { ...added, state: 'started', bootId: state.nodes[nodeId]?.bootId ?? null, running: true };
   });
   for (const record of records) state.services[record.sid] = record;
