@@ -7,7 +7,7 @@ import { asConfigured } from '../../core/state/pending-change.js';
 import { mayRun } from '../../core/state/service-states.js';
 import { type ResourceSettings, settingsOf } from '../../core/state/settings.js';
 import type { DefinitionFormat, FoundResource, ResourceDriver } from '../../ports/resource-driver.js';
-import { withDiskLocations } from '../changes/data.js';
+import { refuseOtherData, withDiskLocations } from '../changes/data.js';
 import type { ChangeContext } from '../changes/planned-change.js';
 import { firstOwner, knownPlace, refuseChange } from '../changes/resources.js';
 import { withTpm, withTpmOn } from '../changes/tpm.js';
@@ -137,11 +137,14 @@ async function planAddition(
   const isRevised = definition !== undefined && revision !== '';
   const command = { type: 'resource-add', sid, nodeId, ...settings, ...(isRevised && { revision }) } as const;
   await driver.validate(command);
+  // Without a definition in the file, it is a guest of this node, as with `add`.
+  const isOwnGuest = definition === undefined && settings.definition !== '';
+  if (isOwnGuest) await refuseOtherData(context, command);
   const flaw = driver.vms?.flawOf(command) ?? null;
   // An export names the node with the newest TPM state, which then stores it. This node may have an old one.
   const isOfOtherNode = definition !== undefined && nodeId !== null && nodeId !== context.selfId;
   const tpm = isOfOtherNode ? withTpmOn(driver, command, nodeId) : await withTpm(context, driver, command);
-  const { added, unshared } = await withDiskLocations(context, tpm.added);
+  const { added, unshared } = await withDiskLocations(context, tpm.added, isOwnGuest);
   const flaws = flaw === null ? [] : [`${flaw.text}: run 'holdfast check --fix ${sid}' on its node`];
   return { part: added, warnings: [...unshared, ...flaws, ...tpm.warnings] };
 }

@@ -244,6 +244,11 @@ t.test('a VM with a local disk is not started from a copy while its node is down
       { exitCode: 3, stderr: /node2 is not known to have its disk .*'holdfast data accept vm:b node2'/s },
       "'add' takes the definition from this node, and so the data",
     );
+  t.match(
+    await cluster.holdfast('apply', '--yes', cluster.write('b.toml', '[resources."vm:b"]\nnode = "node2"')),
+    { exitCode: 3, stderr: /node2 is not known to have its disk/ },
+    'and so does a file without a definition',
+  );
   const lun = { ...here, kind: 'device', storage: 'a LUN', id: 'wwid:1', inode: '' } as const;
   Object.assign(world.node('node1').agent?.checks ?? {}, { locateDisks: async () => new Map([[lun.path, lun]]) });
   t.match(await add('vm:b', '--state', 'stopped'), { exitCode: 0 });
