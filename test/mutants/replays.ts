@@ -112,4 +112,5 @@ export const replays: Readonly<Record<string, string>> = {
     'a node that has missed the last view until a moment ago could not renew a lease over the disk',
   'ninth-stop-ends-too-late': 'a stop that ends just before the lease comes too late for a request for more time',
   'nowayout-reset-in-trial': 'the reset of a node with nowayout and no agent is no effect of the change on trial',
+  'own-slow-monitor': 'a resource is not starved while its own slow monitor runs',
 };

@@ -39,6 +39,8 @@ interface Removed {
 }
 
 interface LastOperation {
+  /** When it was last seen in progress. The next monitor is due only an interval after its end. */
+  seenMs?: number;
   readonly operation: BegunOperation['operation'];
   readonly atMs: number;
   /** By sid, the beginning of the first monitor that was seen in progress while this resource's next one was late. */
@@ -187,11 +189,14 @@ export class WorkloadChecker {
       const ahead = [...resources.pending].filter((each) => each.nodeId === nodeId && each.isAlive());
       // An idle agent starves nothing. If it has no view, `DecisionChecker` catches that.
       const isDue = service?.state === 'started' && service.nodeId === nodeId && state.disarm === null;
+      const last = this.#last.get(`${sid}/${nodeId}`);
+      const isBusy = ahead.some((each) => each.sid === sid);
+      if (last !== undefined && isBusy) last.seenMs = nowMs;
       this.#competing.note(sid, isDue && ahead.length > 0);
       if (!this.#competing.hasHeld(sid, starvedMs)) continue;
       this.#verdict.exercised.add('operation-starved');
-      const last = this.#last.get(`${sid}/${nodeId}`);
-      if (last === undefined || nowMs - last.atMs < starvedMs || !this.#isSettled([nodeId], starvedMs)) continue;
+      if (last === undefined || !this.#isSettled([nodeId], starvedMs)) continue;
+      if (nowMs - (isBusy ? last.atMs : (last.seenMs ?? last.atMs)) < starvedMs) continue;
       if (ahead.some((each) => typeOf(each.sid) === typeOf(sid) && this.#hasFirstTurn(each, last))) continue;
       const isHung = ahead.some((each) => nowMs - (this.#last.get(`${each.sid}/${nodeId}`)?.atMs ?? 0) > settledMs);
       this.#verdict.alarm(
