@@ -94,13 +94,17 @@ export class Replicas {
     if (refusal !== null) return [{ ...refusal, effect: 'cannot-run', isAboutData: true }];
     // No node knows the age of another one's replica, so that is taken from its schedule.
     const lagMs = this.#lagMs(guest, found);
-    const ownMs = job.isDisabled ? Number.POSITIVE_INFINITY : lagMs > job.gapMs + graceMs ? lagMs : job.gapMs;
+    const isLate = !job.isDisabled && lagMs > job.gapMs + graceMs;
+    const ownMs = job.isDisabled ? Number.POSITIVE_INFINITY : isLate ? lagMs : job.gapMs;
     const newer = guest.replicas.find(
       ({ node, gapMs, isDisabled }) =>
         node !== self.name && node !== guest.node && files.onlineNodes.has(node) && !isDisabled && gapMs < ownMs,
     );
     const text = `a failover to this node would lose more writes than one to ${newer?.node}, by their replication jobs`;
-    return newer === undefined ? [] : [{ text, effect: 'starts-incomplete', isAboutData: true }];
+    // The other node may defer to this one's schedule, so a job that misses it has to weigh more.
+    return newer === undefined
+      ? []
+      : [{ text, effect: isLate ? 'last-resort' : 'starts-incomplete', isAboutData: true }];
   }
 
   /** A replica only gets newer, so an answer holds until that replica would be late. */

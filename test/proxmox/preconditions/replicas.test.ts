@@ -79,7 +79,7 @@ t.test('a node says so if another one should have a newer replica', async (t) =>
   t.equal(await node2(minute, {}, {}).effect(), 'none');
   t.equal(await node2(minute, {}, { gapMs: minute }).effect(), older);
   t.equal(await node2(minute, { isDisabled: true }, { gapMs: day }).effect(), older);
-  t.equal(await node2(50 * minute, {}, {}).effect(), older, 'it has missed runs');
+  t.equal(await node2(50 * minute, {}, {}).effect(), 'last-resort', 'missed runs weigh more than a slower schedule');
   t.equal(await node2(50 * minute, {}, { gapMs: day }).effect(), 'none');
   t.equal(await node2(minute, {}, { gapMs: minute, isDisabled: true }).effect(), 'none');
 });
