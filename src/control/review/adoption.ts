@@ -117,15 +117,30 @@ function refuseChoice({ state }: Scene, sid: string, { running, broken, chosen, 
 
 /** True if the probe may have seen a resource that this one replaces, and that is stopped under its own name. */
 function isPredecessorOn(scene: Scene, part: Part<'resource-add'>, node: string): boolean {
-  const { state } = scene;
-  const ending = partsIn(scene, 'resource-remove', 'resource-set').flatMap((each) =>
-    each.type === 'resource-remove' || changesIdentity(each) ? each.sid : [],
+  const removals = removalsByNode(scene).get(idOf(scene, node));
+  return removals?.predecessorOf(newResource(scene.state, part, 0)) !== undefined;
+}
+
+/** A file may add thousands of VMs that are running. */
+const knownRemovals = new WeakMap<Scene, ReadonlyMap<number | null, Removals>>();
+
+function removalsByNode(scene: Scene): ReadonlyMap<number | null, Removals> {
+  const known = knownRemovals.get(scene);
+  if (known !== undefined) return known;
+  const ending = new Set(
+    partsIn(scene, 'resource-remove', 'resource-set').flatMap((each) =>
+      each.type === 'resource-remove' || changesIdentity(each) ? each.sid : [],
+    ),
   );
-  const [removals, nodeId] = [new Removals(state), idOf(scene, node)];
-  for (const each of Object.values(state.services))
-    if (each.nodeId === nodeId && each.state !== 'ignored' && (isOutgoing(each) || ending.includes(each.sid)))
-      removals.add(each);
-  return removals.predecessorOf(newResource(state, part, 0)) !== undefined;
+  const byNode = new Map<number | null, Removals>();
+  for (const each of Object.values(scene.state.services)) {
+    if (each.state === 'ignored' || !(isOutgoing(each) || ending.has(each.sid))) continue;
+    const removals = byNode.get(each.nodeId) ?? new Removals(scene.state);
+    removals.add(each);
+    byNode.set(each.nodeId, removals);
+  }
+  knownRemovals.set(scene, byNode);
+  return byNode;
 }
 
 /** A witness runs nothing, and neither does a node that was never online. */
