@@ -10,6 +10,7 @@ import { type DiskLocation, dependsOnOthers } from '../../core/state/disk-locati
 import type { Drbd, DrbdResource } from '../../ports/drbd.js';
 import type { Finding } from '../../ports/finding.js';
 import { hasDisks, type ResourceDefinition, type ResourceDriver } from '../../ports/resource-driver.js';
+import { claimsWithHosts, locatedWithHosts } from './claims.js';
 import { unknownDevice } from './replica.js';
 
 export interface DrbdDataPorts {
@@ -19,16 +20,22 @@ export interface DrbdDataPorts {
   readonly isConfigured: (sid: string) => boolean;
 }
 
-/** Adds these findings to the checks of a driver. */
+/** Adds these findings to the checks of a driver, and completes its claims on DRBD devices. */
 export function withDrbdData(driver: ResourceDriver, ports: DrbdDataPorts): ResourceDriver {
   const check = async (resource: ResourceDefinition): Promise<readonly Finding[]> => {
     const own = (await driver.check?.(resource)) ?? [];
     const problems = await problemsWith(driver, resource, ports);
     return [...own, ...problems.map((each): Finding => ({ ...each, effect: 'unsafe' }))];
   };
+  const [locateDisks, claimsOf] = [driver.locateDisks?.bind(driver), driver.claimsOf?.bind(driver)];
+  const replaced: Partial<ResourceDriver> = {
+    check,
+    ...(locateDisks && { locateDisks: async (each) => locatedWithHosts(await locateDisks(each), ports.drbd) }),
+    ...(claimsOf && { claimsOf: async (each) => claimsWithHosts(await claimsOf(each), ports.drbd) }),
+  };
   return new Proxy(driver, {
     get: (_, name) => {
-      const value: unknown = name === 'check' ? check : Reflect.get(driver, name);
+      const value: unknown = Reflect.get(Object.hasOwn(replaced, name) ? replaced : driver, name);
       return typeof value === 'function' ? value.bind(driver) : value;
     },
   });

@@ -71,6 +71,24 @@ t.test('DRBD 8.4 needs its handler, and a resource that promotes it', async (t) 
   t.match(await check(device), [{ text: /settings cannot be read/ }]);
 });
 
+t.test('a claim on a DRBD device names its hosts, because other hosts may have the same number', async (t) => {
+  const { drbd } = fakeDrbd(t);
+  const id = 'drbd:/dev/drbd1';
+  const claims = [{ kind: 'mount', id } as const, { kind: 'disk', id: 'lvm:g vg-a', parents: [id] } as const];
+  const driver: ResourceDriver = {
+    type: 'unit',
+    validate: async () => undefined,
+    run: () => Promise.reject(new Error('nothing is run')),
+    monitorIntervalMs: async () => 10_000,
+    locateDisks: async () => new Map([['a', { path: 'a', kind: 'device', storage: '', id, inode: '', claims }]]),
+  };
+  const resource = { sid: 'unit:a', agent: '', parameters: {}, definition: '' };
+  const located = await withDrbdData(driver, { drbd, isConfigured: () => false }).locateDisks?.(resource);
+  const withHosts = /^drbd:\/dev\/drbd1 of \S+ \S+/;
+  t.match(located?.get('a'), { claims: [{ id: withHosts }, { id: /^lvm:g vg-a$/, parents: [withHosts] }] });
+  t.equal(located?.get('a')?.id, id, 'the record of its data stays as 0.5.0 wrote it');
+});
+
 t.test('a host without DRBD locates nothing for it', async (t) => {
   const { check, root } = host(t);
   rmSync(join(root, 'proc/drbd'));
