@@ -37,9 +37,10 @@ export async function findClaims(
       const onNode = (id: string): string => (ownScheme.test(id) ? `${id} on ${site?.nodeId}` : id);
       return { ...claim, id: onNode(claim.id), ...(claim.parents && { parents: claim.parents.map(onNode) }) };
     });
-  const doubts = site === null ? [] : doubtsAbout(resource, located ?? nothing, site);
+  const doubts =
+    site === null || resource.unsharedDisks !== 'refuse' ? [] : doubtsAbout(resource, located ?? nothing, site);
   const storage = [...(located ?? nothing)].flatMap(([path, found]) => {
-    // Storage that is absent or not its own here says nothing about what it writes to.
+    // Storage that is absent here, or on which it may not start, says nothing about what it writes to.
     if (found === null || awaitsMount(found, resource) || doubts.some((doubt) => doubt.found?.path === path))
       return resource.claims?.filter((claim) => isStorage(claim) && claim.name === path) ?? [];
     // The operator has said that all nodes have the same there.
@@ -58,8 +59,6 @@ export interface ClaimPorts {
 
 export class ClaimRecorder {
   readonly #ports: ClaimPorts;
-  /** By sid, what the last check has found. It saves a start from looking at the storage once more. */
-  readonly #located = new Map<string, { readonly service: ServiceRecord; readonly located: LocatedDisks }>();
 
   constructor(ports: ClaimPorts) {
     this.#ports = ports;
@@ -67,10 +66,6 @@ export class ClaimRecorder {
 
   /** Call this after each check of a resource. If the record cannot be updated, the next check tries again. */
   noteCheck(service: ServiceRecord, located: LocatedDisks | null, site: DataSite): void {
-    const { services } = this.#ports.state();
-    if (located !== null) this.#located.set(service.sid, { service, located });
-    for (const sid of this.#located.size > 2 * limits.claims ? this.#located.keys() : [])
-      if (services[sid] === undefined) this.#located.delete(sid);
     if (service.nodeId === site.nodeId) this.#update(service, located, site).catch(() => undefined);
   }
 
@@ -100,9 +95,8 @@ export class ClaimRecorder {
     return rivalry === undefined ? null : { ...rivalry, isPending: rivalry.nodeId === null };
   }
 
+  /** The last check may have been made before another resource provided the device. */
   async #locate(service: ServiceRecord): Promise<LocatedDisks | null> {
-    const last = this.#located.get(service.sid);
-    if (last !== undefined && isSameDefinition(last.service, service)) return last.located;
     return (await this.#driverOf(service)?.locateDisks?.(service)) ?? null;
   }
 

@@ -70,7 +70,7 @@ const changes: readonly Change[] = [
     '/v1/resources',
     'add ocf:b --agent Dummy ip=1',
     ocf('b', 'parameters.ip = "1"'),
-    /^HF_EXISTS.*same workload as ocf:a/,
+    /^HF_EXISTS.*would conflict with ocf:a/,
   ),
   change(
     '/v1/resources',
@@ -103,7 +103,7 @@ const changes: readonly Change[] = [
     '/v1/resources/{sid}',
     'set ocf:c ip=1',
     ocf('c', 'state = "disabled"\nparameters.ip = "1"'),
-    /^HF_EXISTS.*same workload/,
+    /^HF_EXISTS.*would conflict/,
   ),
   change('/v1/resources/{sid}/enable', 'start ocf:c', ocf('c'), nothing),
   change(

@@ -5,7 +5,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { typeOf } from '../../core/names.js';
 import { newResource } from '../../core/state/apply/resources.js';
 import { type Claim, ClaimIndex } from '../../core/state/claim-index.js';
-import { candidatesFor, isStorage, refuseConflict } from '../../core/state/claims.js';
+import { candidatesFor, isStorage, mayWrite, refuseConflict } from '../../core/state/claims.js';
 import {
   type ClusterState,
   type Command,
@@ -77,7 +77,8 @@ function mayClaimMore({ services }: ClusterState, part: ResourcePart): boolean {
   const { requested, stack, requires } = part.changes;
   const known = services[part.sid];
   if (known === undefined || !asConfigured(known).claims?.some(isStorage)) return false;
-  return (requested === 'started' && configuredState(known) !== 'started') || (stack ?? requires) !== undefined;
+  const beginsToWrite = requested !== undefined && mayWrite(requested) && !mayWrite(configuredState(known));
+  return beginsToWrite || (stack ?? requires) !== undefined;
 }
 
 function isRedefinition(part: Part<'resource-set'>): boolean {

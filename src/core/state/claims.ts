@@ -9,6 +9,7 @@ import { type Claim, claimIndexOf } from './claim-index.js';
 import { type ApplyResult, type ClusterState, configuredState, refuse, type ServiceRecord } from './cluster-state.js';
 import { allRequirementsOf } from './dependencies.js';
 import { asConfigured } from './pending-change.js';
+import type { RequestedState } from './settings.js';
 import { mayBeActive } from './workloads.js';
 
 /** Two resources that must not both run as they are. */
@@ -21,6 +22,11 @@ export interface Conflict {
 
 export function isStorage({ kind }: Claim): boolean {
   return kind !== 'workload';
+}
+
+/** An operator may start one that is ignored. */
+export function mayWrite(requested: RequestedState): boolean {
+  return requested === 'started' || requested === 'ignored';
 }
 
 /** Two parts of one whole, such as two volumes on one disk, do not overlap. */
@@ -63,7 +69,7 @@ export function candidatesFor({ services }: ClusterState, { sid, claims = [] }: 
 function asRequested(resource: ServiceRecord): ServiceRecord {
   const configured = asConfigured(resource);
   if (resource.removing) return { ...configured, claims: [] };
-  if (['started', 'ignored'].includes(configuredState(resource))) return configured;
+  if (mayWrite(configuredState(resource))) return configured;
   return { ...configured, claims: configured.claims?.filter((claim) => !isStorage(claim)) ?? [] };
 }
 
@@ -113,9 +119,9 @@ export function rivalriesOf(
     const conflict = conflictBetween(state, resource, rival);
     if (nodeId === undefined || conflict === null) return [];
     const host = state.nodes[nodeId]?.name ?? 'its node';
-    const cause = `${rival.sid} on ${host} ${isStorage(conflict.claim) ? 'writes to' : 'also has'} ${objectOf(conflict)}`;
+    const cause = `it conflicts with ${rival.sid} on ${host}, which has ${objectOf(conflict)}`;
     // It is about to give up its claim, and until then QEMU's lock would only make a start beside it fail.
-    if (rival.removing || !['started', 'ignored'].includes(rival.requested))
+    if (rival.removing || !mayWrite(rival.requested))
       return { ...problem(cause, 'wait until that has stopped'), nodeId: null };
     return { ...problem(cause, remedyFor(conflict)), nodeId: targetId === undefined ? nodeId : null };
   });
@@ -146,11 +152,11 @@ function objectOf({ claim, rivalClaim }: Conflict): string {
   const [own, other] = [claim.name ?? claim.id, rivalClaim.name ?? rivalClaim.id];
   if (claim.id !== rivalClaim.id) return `${other} (overlapping ${own})`;
   if (!isStorage(claim)) return own;
-  return own === other ? `the disk ${own}` : `the disk ${own} (as ${other})`;
+  return own === other ? `the disk ${own}` : `the disk ${other} (also named ${own})`;
 }
 
 function remedyFor({ claim, rivalClaim }: Conflict): string {
-  if (!isStorage(claim)) return 'change one of them, or remove it';
+  if (!isStorage(claim)) return 'only one resource may have that, so change or remove one of them';
   const areVms = claim.kind === 'disk' && rivalClaim.kind === 'disk';
   const shared = areVms ? ', or mark the disk <shareable/> in both if they use a cluster file system on it' : '';
   return `give each its own disk, or keep one of them stopped${shared}`;
@@ -160,11 +166,11 @@ function remedyFor({ claim, rivalClaim }: Conflict): string {
 export function wordsFor(conflict: Conflict, mood: 'would' | 'is'): Problem {
   const { resource, claim, rival } = conflict;
   const [would, does, harm] = isStorage(claim)
-    ? ['write to the same storage', 'writes to the same storage', 'and two writers destroy its data']
-    : ['manage the same workload', 'manages the same workload', 'so that could run twice'];
-  const clash = mood === 'would' ? `would ${would}` : does;
+    ? ['write to the same storage as', 'writes to the same storage as', ', and two writers destroy its data']
+    : ['conflict with', 'conflicts with', ''];
+  const [clash, has] = mood === 'would' ? [`would ${would}`, 'already has'] : [does, 'has'];
   return problem(
-    `${resource.sid} ${clash} as ${rival.sid}, which has ${objectOf(conflict)}, ${harm}`,
+    `${resource.sid} ${clash} ${rival.sid}, which ${has} ${objectOf(conflict)}${harm}`,
     remedyFor(conflict),
   );
 }

@@ -103,7 +103,7 @@ t.test('an error names its line, and nothing of the file is applied', async (t) 
     ['[resources."ocf:x"]\nagent = “Dummy”', 2, /typographic quotes/],
     ['[resources.x]', 1, /must be written TYPE:NAME/],
     ['[resource."ocf:x"]', 1, /did you mean "resources"/],
-    [`${newVm('a')}\n${newVm('b')}`, 3, /vm:b would manage the same workload as vm:a, which has the UUID/],
+    [`${newVm('a')}\n${newVm('b')}`, 3, /vm:b would conflict with vm:a, which already has the UUID/],
     [
       `[fence-devices."node1/1"]\nagent = "fence_x"\nparameters.username = "\${secret:ocf:db/login}"`,
       3,

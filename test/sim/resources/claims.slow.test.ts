@@ -6,6 +6,7 @@ import type { Command } from '../../../src/core/state/cluster-state.js';
 import { omittedSettings } from '../../../src/core/state/settings.js';
 import { oldestVersion } from '../../../src/core/versions.js';
 import type { ResourceDriver } from '../../../src/ports/resource-driver.js';
+import { SimSan } from '../../../src/sim/world/san.js';
 import { ServedCluster } from '../../fixtures/sim/served-cluster.js';
 import { controlOf } from '../../fixtures/sim/simulated-status.js';
 
@@ -60,7 +61,7 @@ t.test('add, set, start and apply refuse a second writer, and name the first', a
   const refused = { exitCode: 3, stderr: /would write to the same storage as vm:db/ };
   t.match(await add('vm:copy', 'device=san:part1'), {
     stderr:
-      'vm:copy would write to the same storage as vm:db, which has the disk san:part1, and two writers destroy its data: give each its own disk',
+      'vm:copy would write to the same storage as vm:db, which already has the disk san:part1, and two writers destroy its data: give each its own disk',
   });
   t.match(await add('vm:copy', 'device=san:alias', '--dry-run'), refused, 'the disk below it');
   t.match(await cluster.holdfast('check', 'vm:copy', '--param', 'device=san:lun1'), {
@@ -79,6 +80,7 @@ t.test('add, set, start and apply refuse a second writer, and name the first', a
   await world.runFor(15_000);
   t.notMatch(await status(), /same storage/);
   t.match(await cluster.holdfast('start', 'vm:copy'), refused);
+  t.match(await cluster.holdfast('set', 'vm:copy', '--state', 'ignored'), refused);
   world.resources.setBehaviour('vm:db', { stopMs: [30_000, 30_000] });
   await cluster.holdfast('stop', 'vm:db');
   t.match(await cluster.holdfast('start', 'vm:copy'), { exitCode: 0 });
@@ -108,7 +110,9 @@ t.test('of two additions at the same moment, one is refused', async (t) => {
 t.test('twins are refused while an upgrade is unfinished, and nothing enters the log for that', async (t) => {
   const { world, add } = await start(t, oldestVersion);
   await add('ct:a', 'ip=192.0.2.7');
-  t.match(await add('ct:b', 'ip=192.0.2.7', 'nic=eth1'), { stderr: /same workload as ct:a, which has the address/ });
+  t.match(await add('ct:b', 'ip=192.0.2.7', 'nic=eth1'), {
+    stderr: /ct:b would conflict with ct:a, which already has the address/,
+  });
   await world.runFor(70_000);
   t.has(world.state, { clusterVersion: oldestVersion, services: { 'ct:a': { claims: undefined, running: true } } });
 });
@@ -139,9 +143,9 @@ t.test('two writers on one node are not moved apart, and fail over together', as
   await world.runFor(20_000);
   t.match(await cluster.holdfast('migrate', 'vm:a', 'node1'), {
     exitCode: 3,
-    stderr: /vm:b on node2 writes to the disk san:lun1 \(as san:alias\)/,
+    stderr: /vm:b on node2, which has the disk san:alias \(also named san:lun1\)/,
   });
-  t.match((await cluster.holdfast('check', 'vm:a')).stdout, /node1: no.*vm:b on node2 writes.*node2: yes.*node3: no/s);
+  t.match((await cluster.holdfast('check', 'vm:a')).stdout, /node1: no.*vm:b on node2.*node2: yes.*node3: no/s);
   await cluster.holdfast('maintenance', 'enable', 'node2');
   await world.runFor(30_000);
   t.same(where('vm:a', 'vm:b'), ['node2', 'node2']);
@@ -150,4 +154,22 @@ t.test('two writers on one node are not moved apart, and fail over together', as
   const [a, b] = where('vm:a', 'vm:b');
   t.match(a, /^node[13]$/);
   t.equal(b, a);
+});
+
+t.test('a device that appears only just before the start is claimed before it is opened', async (t) => {
+  const { cluster, world, add, where } = await start(t);
+  await add('vm:a', 'device=san:lun1', '--node', 'node1');
+  const isProvided = { now: false };
+  for (const { drivers: own } of world.nodes) {
+    const locateDisks: ResourceDriver['locateDisks'] = async (resource) =>
+      resource.sid === 'vm:b' && !isProvided.now ? new Map([['san:alias', null]]) : SimSan.locate(resource);
+    Object.assign(own.get('vm') ?? {}, { locateDisks });
+  }
+  t.match(await add('vm:b', 'device=san:alias', '--node', 'node2', '--state', 'stopped'), { exitCode: 0 });
+  await world.runFor(20_000);
+  isProvided.now = true;
+  t.match(await cluster.holdfast('start', 'vm:b'), { exitCode: 0 });
+  const seen = new Set<string>();
+  await world.runUntil(() => !seen.add(where('vm:b').join()), world.nowMs + 60_000);
+  t.same([...seen], ['', 'node1']);
 });

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
 import ipaddr from 'ipaddr.js';
 import type { Claim } from '../../../core/state/claim-index.js';
-import { list } from '../../../core/text.js';
+import { list, plural } from '../../../core/text.js';
 import type { ResourceDefinition } from '../../../ports/resource-driver.js';
 import { addressOf, interfaceOf } from './floating-ip.js';
 import type { AgentMetaData } from './metadata.js';
@@ -33,5 +33,11 @@ export function claimsOnParameters({ agent, parameters }: ResourceDefinition, me
   const values = unique.map(([name, parameter]) => [name, parameters[name] ?? parameter.default ?? '']).sort();
   // A value may be a secret.
   const digest = createHash('sha256').update(JSON.stringify(values)).digest('hex').slice(0, 16);
-  return [{ kind: 'workload', id: `${agent} ${digest}`, name: `the same ${list(given)}` }];
+  return [
+    {
+      kind: 'workload',
+      id: `${agent} ${digest}`,
+      name: `the same ${plural(given.length, 'parameter', 'parameters')} ${list(given.map((name) => `'${name}'`))}`,
+    },
+  ];
 }
