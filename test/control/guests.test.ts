@@ -22,7 +22,8 @@ async function start(t: Test, guests: Readonly<Record<string, readonly HostGuest
       ...fakeVms,
       find: async (sid) => {
         if (!guests[node]?.some((each) => each.sid === sid)) throw new HoldfastError('HF_NOT_FOUND', `no ${sid} here`);
-        return { definition: domainXml({ disk: `/${node}` }).replace('web', sid.slice(3)), cpus: 1, memoryMiB: 64 };
+        const xml = domainXml({ disk: `/${node}` }).replace('7f3c', Buffer.from(sid).toString('hex', 3, 5));
+        return { definition: xml.replace('web', sid.slice(3)), cpus: 1, memoryMiB: 64 };
       },
     },
   });

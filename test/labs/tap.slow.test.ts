@@ -31,21 +31,22 @@ t.test('the files of a folder all run, also after one with a teardown, and get n
   const late = `await new Promise((resolve) => setTimeout(resolve, 100));
     t.test('late', async (t) => t.equal(process.env.NODE_OPTIONS, undefined, 'no loader'));`;
   const { status, stdout, passed } = run(t, { core: { first, late } });
-  t.strictSame([status, passed], [0, ['core/']]);
+  t.strictSame([status, passed], [0, ['{core,sim}/']]);
   t.match(stdout, /^ +ok 1 - no loader$/m);
   t.match(stdout, /^# \{ total: (\d), pass: \1 \}$/m);
 });
 
 t.test('each way to fail counts, and the other processes still run', async (t) => {
+  // Each of these folders gets another process.
   const { status, stdout, passed } = run(t, {
-    wrong: { passing, wrong: "t.test('a', async (t) => t.equal(1, 2, 'one is two'));" },
-    broken: { broken: `${passing} throw new Error('it is broken');` },
-    empty: { passing, empty: '' },
-    quitting: { quitting: "t.test('a', async () => process.reallyExit(0));", passing },
-    crashing: { crashing: `${passing} t.teardown(() => process.kill(process.pid, 'SIGKILL'));` },
-    last: { passing },
+    api: { passing, wrong: "t.test('a', async (t) => t.equal(1, 2, 'one is two'));" },
+    daemon: { broken: `${passing} throw new Error('it is broken');` },
+    host: { passing, empty: '' },
+    core: { quitting: "t.test('a', async () => process.reallyExit(0));", passing },
+    cli: { crashing: `${passing} t.teardown(() => process.kill(process.pid, 'SIGKILL'));` },
+    proxmox: { passing },
   });
-  t.strictSame([status, passed], [1, ['last/']]);
+  t.strictSame([status, passed], [1, ['proxmox/']]);
   for (const text of ['one is two', 'it is broken', 'empty.mjs has no test']) t.match(stdout, text);
 });
 
