@@ -73,7 +73,7 @@ export async function probeForCopy(
   return outcome === 'stopped' || outcome === 'unable' ? 'none' : undefined;
 }
 
-/** Resolves with null if the work takes longer. The work goes on. */
+/** Resolves with null on timeout. The work is not cancelled. */
 export function within<Result>(clock: Clock, limitMs: number, work: Promise<Result>): Promise<Result | null> {
   return new Promise((resolve, reject) => {
     const cancel = clock.after(limitMs, () => resolve(null));

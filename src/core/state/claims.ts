@@ -158,7 +158,7 @@ function objectOf({ claim, rivalClaim }: Conflict): string {
 function remedyFor({ claim, rivalClaim }: Conflict): string {
   if (!isStorage(claim)) return 'only one resource may have that, so change or remove one of them';
   const areVms = claim.kind === 'disk' && rivalClaim.kind === 'disk';
-  const shared = areVms ? ', or mark the disk <shareable/> in both if they use a cluster file system on it' : '';
+  const shared = areVms ? '. If they share a cluster file system on it, mark the disk <shareable/> in both VMs' : '';
   return `give each its own disk, or keep one of them stopped${shared}`;
 }
 

@@ -358,7 +358,7 @@ export interface Basis {
   readonly reads: readonly string[];
   /** The same for all changes of a list. Each was planned on top of those before it, so they do not outdate it. */
   readonly list?: string;
-  /** The change has been outdated before. If it is again, others are held off for so long, while it is planned anew. */
+  /** Only on a retry. If that conflicts too, the leader blocks competing changes for this long, so that it cannot starve. */
   readonly holdMs?: number;
 }
 
