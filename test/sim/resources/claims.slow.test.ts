@@ -125,7 +125,7 @@ t.test('after an edit, nothing is stopped, and the next start does not go to ano
   await edit('vm:b', 'san:lun2 san:part1');
   await world.runFor(20_000);
   t.same(where('vm:a', 'vm:b'), ['node1', 'node2']);
-  t.match(await status(), /vm:a writes to the same storage as vm:b/);
+  t.match(await status(), /vm:a writes to the same storage as vm:b.*Neither is stopped/s);
   world.node(2).setRunning('vm:b', false);
   const seen = new Set<string>();
   await world.runUntil(() => !seen.add(where('vm:b').join()), world.nowMs + 60_000);
