@@ -14,6 +14,7 @@ import { awaitsMount, type LocatedDisks } from '../core/state/disk-locations.js'
 import { recordsClaims } from '../core/state/needed-version.js';
 import { mayRun } from '../core/state/service-states.js';
 import { hasDisks, type ResourceDefinition, type ResourceDriver } from '../ports/resource-driver.js';
+import type { DiskSearch } from './data/starts.js';
 
 /** Under these ids, each node has something else. */
 const ownScheme = /^(path|loop):/;
@@ -73,12 +74,13 @@ export class ClaimRecorder {
    * Returns why the resource must not start on this node; null if it may. Its claims are committed first, so of two
    * nodes that start rivals at the same time, at least one knows of the other.
    */
-  refusalOfStart(sid: string, site: DataSite): Promise<DataRefusal | null> | DataRefusal | null {
+  refusalOfStart(sid: string, site: DataSite, search: DiskSearch): Promise<DataRefusal | null> | DataRefusal | null {
     const state = this.#ports.state();
     const service = state.services[sid];
     if (service === undefined || !recordsClaims(state)) return null;
     if (!hasDisks(this.#driverOf(service), service)) return this.#rivalryOn(site, service);
-    return this.#locate(service)
+    // The last check may have been made before another resource provided the device.
+    return search()
       .then((located) => this.#update(service, located, site))
       .then(
         (claims) => this.#rivalryOn(site, { ...service, claims }),
@@ -93,11 +95,6 @@ export class ClaimRecorder {
   #rivalryOn({ nodeId }: DataSite, service: ServiceRecord): DataRefusal | null {
     const rivalry = rivalriesOf(this.#ports.state(), service).find((each) => each.nodeId !== nodeId);
     return rivalry === undefined ? null : { ...rivalry, isPending: rivalry.nodeId === null };
-  }
-
-  /** The last check may have been made before another resource provided the device. */
-  async #locate(service: ServiceRecord): Promise<LocatedDisks | null> {
-    return (await this.#driverOf(service)?.locateDisks?.(service)) ?? null;
   }
 
   /** Resolves with the claims once the log has them. */

@@ -4,6 +4,7 @@ import { typeOf } from '../core/names.js';
 import type { Sighting, SoughtResource } from '../core/protocol/messages.js';
 import type { Clock } from '../ports/clock.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
+import { within } from './within.js';
 
 /** An addition waits this long for a host's probes. The manager does not depend on them, because it has its own. */
 export const searchMs = 5_000;
@@ -71,12 +72,4 @@ export async function probeForCopy(
   if (outcome === 'failed') return 'parts';
   // A host that lacks the program cannot be running it.
   return outcome === 'stopped' || outcome === 'unable' ? 'none' : undefined;
-}
-
-/** Resolves with null on timeout. The work is not cancelled. */
-export function within<Result>(clock: Clock, limitMs: number, work: Promise<Result>): Promise<Result | null> {
-  return new Promise((resolve, reject) => {
-    const cancel = clock.after(limitMs, () => resolve(null));
-    void work.then(resolve, reject).finally(cancel);
-  });
 }

@@ -15,7 +15,7 @@ import type { MoveWatch, OperationResult, ResourceDefinition, ResourceDriver } f
 import type { Watchdog } from '../ports/watchdog.js';
 import type { ClaimRecorder } from './claims.js';
 import type { Arrivals } from './data/arrivals.js';
-import { refuseStart, startOnOwnData } from './data/starts.js';
+import { diskSearchFor, refuseStart, startOnOwnData } from './data/starts.js';
 import type { AgentDrbd } from './drbd/drbd.js';
 
 // ---- resources ----
@@ -85,11 +85,12 @@ function drive(
   { site, move, claims }: Circumstances,
 ): Promise<OperationResult> {
   if (operation === 'start') {
+    const search = diskSearchFor(driver, resource);
     const start = (refusal: DataRefusal | null = null): Promise<OperationResult> =>
       refusal === null
-        ? startOnOwnData(driver, resource, site, timeoutMs ?? undefined)
+        ? startOnOwnData(driver, resource, site, timeoutMs ?? undefined, search)
         : refuseStart(driver, resource, refusal);
-    const refusal = claims?.refusalOfStart(service.sid, site);
+    const refusal = claims?.refusalOfStart(service.sid, site, search);
     return refusal instanceof Promise ? refusal.then(start) : start(refusal);
   }
   if (operation !== 'migrate') return driver.run(operation, resource, timeoutMs ?? undefined);

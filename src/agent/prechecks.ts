@@ -10,7 +10,8 @@ import type { Clock } from '../ports/clock.js';
 import { keepsOffNode } from '../ports/finding.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
 import type { Checks } from './checks.js';
-import { CopySearch, within } from './copies.js';
+import { CopySearch } from './copies.js';
+import { within } from './within.js';
 
 /** The asker waits a little longer for the reply. */
 export const precheckMs = 15_000;

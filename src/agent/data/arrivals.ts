@@ -10,7 +10,7 @@ import { limits, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { type DataRefusal, type DataSite, siteOf } from '../../core/state/data-evidence.js';
 import type { Clock } from '../../ports/clock.js';
 import type { MoveWatch, OperationResult, ResourceDriver } from '../../ports/resource-driver.js';
-import { needsEvidence, refusalHere } from './starts.js';
+import { diskSearchFor, needsEvidence, refusalHere } from './starts.js';
 
 /** Storage counts as hung after 10 s, and the answer then travels with a heartbeat. */
 const answerMs = 30_000;
@@ -118,7 +118,9 @@ export class Arrivals {
 
 /** The comparison comes first, because the driver's work could hang on storage that does not answer. */
 function answerFor(driver: ResourceDriver, service: ServiceRecord, site: DataSite): Promise<DataRefusal | null> {
-  const compared = needsEvidence(driver, service) ? refusalHere(driver, service, site) : Promise.resolve(null);
+  const compared = needsEvidence(driver, service)
+    ? refusalHere(diskSearchFor(driver, service), service, site)
+    : Promise.resolve(null);
   const work = driver.arrivalWorkFor?.(service);
   if (!work) return compared;
   return compared.then(async (refusal) => {

@@ -7,6 +7,7 @@ import {
   pendingDataMs,
   unlocatedRefusal,
 } from '../../core/state/data-evidence.js';
+import type { LocatedDisks } from '../../core/state/disk-locations.js';
 import type { OperationResult, ResourceDefinition, ResourceDriver } from '../../ports/resource-driver.js';
 import { hasDisks } from '../../ports/resource-driver.js';
 
@@ -15,13 +16,25 @@ export function needsEvidence(driver: ResourceDriver | undefined, resource: Reso
   return resource.unsharedDisks === 'refuse' && hasDisks(driver, resource);
 }
 
-/** Looks at the storage now, because the periodic checks may be minutes old. */
+/** Finds the storage of one resource. */
+export type DiskSearch = () => Promise<LocatedDisks>;
+
+/** Returns a search that looks at its first call, because the periodic checks may be minutes old, and keeps that result. */
+export function diskSearchFor(driver: ResourceDriver, resource: ResourceDefinition): DiskSearch {
+  let result: Promise<LocatedDisks> | undefined;
+  return () => {
+    result ??= driver.locateDisks?.(resource) ?? Promise.resolve(new Map());
+    return result;
+  };
+}
+
+/** Returns why this node is not known to have the resource's data; null if it is. */
 export async function refusalHere(
-  driver: ResourceDriver,
+  search: DiskSearch,
   resource: ResourceDefinition,
   site: DataSite,
 ): Promise<DataRefusal | null> {
-  return (driver.locateDisks?.(resource) ?? Promise.resolve(new Map())).then(
+  return search().then(
     (located) => dataRefusal(resource, located, site),
     (error: Error) => unlocatedRefusal(resource, error),
   );
@@ -32,10 +45,11 @@ export function startOnOwnData(
   resource: ResourceDefinition,
   site: DataSite,
   timeoutMs: number | undefined,
+  search: DiskSearch,
 ): Promise<OperationResult> {
   if (!needsEvidence(driver, resource)) return driver.run('start', resource, timeoutMs);
   if (driver.comparesDisksAtStart) return driver.run('start', { ...resource, site }, timeoutMs);
-  return refusalHere(driver, resource, site).then((refusal) =>
+  return refusalHere(search, resource, site).then((refusal) =>
     refusal === null ? driver.run('start', resource, timeoutMs) : refuseStart(driver, resource, refusal),
   );
 }

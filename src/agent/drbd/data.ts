@@ -8,6 +8,7 @@ import { sortedUnique } from '../../core/names.js';
 import { type Problem, problem } from '../../core/problem.js';
 import { type DiskLocation, dependsOnOthers } from '../../core/state/disk-locations.js';
 import type { Drbd, DrbdResource } from '../../ports/drbd.js';
+import { extendDriver } from '../../ports/extend-driver.js';
 import type { Finding } from '../../ports/finding.js';
 import { hasDisks, type ResourceDefinition, type ResourceDriver } from '../../ports/resource-driver.js';
 import { claimsWithHosts, locatedWithHosts } from './claims.js';
@@ -28,16 +29,10 @@ export function withDrbdData(driver: ResourceDriver, ports: DrbdDataPorts): Reso
     return [...own, ...problems.map((each): Finding => ({ ...each, effect: 'unsafe' }))];
   };
   const [locateDisks, claimsOf] = [driver.locateDisks?.bind(driver), driver.claimsOf?.bind(driver)];
-  const replaced: Partial<ResourceDriver> = {
+  return extendDriver(driver, {
     check,
     ...(locateDisks && { locateDisks: async (each) => locatedWithHosts(await locateDisks(each), ports.drbd) }),
     ...(claimsOf && { claimsOf: async (each) => claimsWithHosts(await claimsOf(each), ports.drbd) }),
-  };
-  return new Proxy(driver, {
-    get: (_, name) => {
-      const value: unknown = Reflect.get(Object.hasOwn(replaced, name) ? replaced : driver, name);
-      return typeof value === 'function' ? value.bind(driver) : value;
-    },
   });
 }
 

@@ -18,6 +18,7 @@ import {
   publicProbe,
   settingDefaults,
 } from '../../core/state/settings.js';
+import { extendDriver } from '../../ports/extend-driver.js';
 import type { GuestAgent, OperationResult, ResourceDefinition, ResourceDriver } from '../../ports/resource-driver.js';
 import { Attempts, failure, httpStatus, NotBegun } from '../os/attempts.js';
 import type { CommandRunner } from '../os/process.js';
@@ -35,7 +36,7 @@ export function withProbes(
 ): ResourceDriver {
   const probes = new Probes(new Attempts(run), driver.vms?.guestAgent, now, warn);
   const { migrate } = driver;
-  const changed: Partial<ResourceDriver> = {
+  return extendDriver(driver, {
     check: async (definition) => {
       const found = (await driver.check?.(definition)) ?? [];
       const probe = parseProbe(definition.probe ?? '');
@@ -73,13 +74,6 @@ export function withProbes(
       },
     }),
     monitorIntervalMs: async (definition) => monitorIntervalOf(definition, await driver.monitorIntervalMs(definition)),
-  };
-  // Everything else is passed through to the driver.
-  return new Proxy(driver, {
-    get: (_, name) => {
-      const value: unknown = Reflect.get(changed, name) ?? Reflect.get(driver, name);
-      return typeof value === 'function' ? value.bind(driver) : value;
-    },
   });
 }
 
