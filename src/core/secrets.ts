@@ -49,6 +49,12 @@ export interface SecretMarks {
 
 const unmarked: SecretMarks = { secret: [], public: [] };
 
+/** Returns Holdfast's own parameters of a resource that only name its unit or its files. */
+export function namingParametersOf(sid: string): readonly string[] {
+  if (sid.startsWith('unit:')) return ['unit'];
+  return sid.startsWith('compose:') ? ['directory', 'file'] : [];
+}
+
 export function isSecret(name: string, value: string, marks = unmarked): boolean {
   if (value === '') return false;
   if (marks.secret.includes(name)) return true;

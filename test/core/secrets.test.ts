@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import { isDeviceSecret, isSecret } from '../../src/core/secrets.js';
+import { secretMarksOf } from '../../src/core/state/settings.js';
 import fc from '../fixtures/seeded-fast-check.js';
 
 t.test('addresses, numbers, switches and paths are harmless', async (t) => {
@@ -42,6 +43,13 @@ t.test('an operator overrules that, and secret wins', async (t) => {
   t.notOk(isSecret('keyfile', 'shop', { secret: [], public: ['keyfile'] }));
   t.ok(isSecret('image', 'shop', { secret: [], public: ['keyfile'] }));
   t.ok(isSecret('code', '1234', { secret: ['code'], public: ['code'] }));
+});
+
+t.test('the names of units and of Compose files are no secrets', async (t) => {
+  t.notOk(isSecret('unit', 'postgresql@15-main.service', secretMarksOf('unit:db', {})));
+  t.notOk(isSecret('file', 'compose.yaml,compose.prod.yaml', secretMarksOf('compose:wiki', {})));
+  t.ok(isSecret('file', 'compose.yaml', secretMarksOf('ocf:wiki', {})), 'a resource agent may mean anything by it');
+  t.ok(isSecret('unit', 'a.service', secretMarksOf('unit:db', { secretParameters: 'unit' })));
 });
 
 t.test('a fence device shows what it is and who logs in, and no other free text', async (t) => {

@@ -147,7 +147,7 @@ async function collect(options: ReportOptions, run: Run): Promise<Collected> {
     await add('incidents.txt', command('incidents', '--since', '52w'));
     await add('decisions.txt', command('decisions', '--limit', '1000'));
     const failed = await attempt('failed-starts.json', client.get('/v1/failed-starts'));
-    if (failed !== null) files.set('failed-starts.json', jsonOf(withoutArguments(failed)));
+    if (failed !== null) files.set('failed-starts.json', jsonOf(withoutOutput(failed)));
     for (const { nodeId, name } of (options.isClusterWide && status?.nodes) || []) {
       for (const record of ['resets', 'history'] as const) {
         // A path in the archive has at most 100 bytes.
@@ -180,7 +180,7 @@ async function secretsOfResources(client: AgentClient): Promise<string[]> {
   const { resources } = await client.get('/v1/resources');
   return resources.flatMap(({ parameters, probe, ...settings }) => [
     ...Object.entries(parameters).flatMap(([name, value]) =>
-      value !== null && isSecret(name, value, secretMarksOf(settings)) ? [value] : [],
+      value !== null && isSecret(name, value, secretMarksOf(settings.sid, settings)) ? [value] : [],
     ),
     probe.replace(/^command:\S*\s*|^[^?]*\??/, ''),
   ]);
@@ -195,10 +195,14 @@ function withoutValues({ configuration }: Exported, keepsParameters: boolean): E
   return { ...configuration, resources: JSON.parse(resources) };
 }
 
-/** The command line of a unit may have a password that Holdfast does not know. */
-function withoutArguments({ failedStarts, unknown }: FailedStarts): FailedStarts {
+/** The command line of a unit, and what any program prints, may have a password that Holdfast does not know. */
+function withoutOutput({ failedStarts, unknown }: FailedStarts): FailedStarts {
   return {
-    failedStarts: failedStarts.map((each) => ({ ...each, command: each.command?.split(' ')[0] ?? null })),
+    failedStarts: failedStarts.map((each) => ({
+      ...each,
+      command: each.command?.split(' ')[0] ?? null,
+      lastLines: [],
+    })),
     unknown,
   };
 }

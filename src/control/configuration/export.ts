@@ -178,7 +178,7 @@ function unwrittenSettings(state: ClusterState, service: ServiceRecord, driver?:
 
 export function resourceTable(state: ClusterState, service: ServiceRecord, drivers: Drivers, hide: Hide): Table {
   const { sid, agent, parameters, definition, revision } = asConfigured(service);
-  const marks = secretMarksOf(service);
+  const marks = secretMarksOf(sid, service);
   const requested = configuredState(service);
   const driver = drivers.get(typeOf(sid));
   // TPM state is not exported, so a new cluster has to take it from that node.

@@ -231,7 +231,7 @@ function readResource(sid: string, table: unknown, resolve: Resolve): WantedReso
   );
   const { values: parameters, referenced } = reader.parameters();
   // What was a secret in this document must not appear in the next export.
-  const marks = secretMarksOf(settings);
+  const marks = secretMarksOf(sid, settings);
   const unmarked = sortedUnique(
     referenced.filter((name) => parameters[name] && !isSecret(name, parameters[name], marks)),
   );

@@ -28,7 +28,7 @@ export function lostProtection(state: ClusterState, command: SingleCommand): str
       const known = state.services[sid];
       if (known === undefined) return null;
       const { requested, probe, parameters } = asConfigured(known);
-      const [before, after] = [secretMarksOf(known), secretMarksOf({ ...known, ...changes })];
+      const [before, after] = [secretMarksOf(sid, known), secretMarksOf(sid, { ...known, ...changes })];
       const exposed = Object.entries(parameters).flatMap(([name, value]) =>
         !command.unset.includes(name) && isSecret(name, value, before) && !isSecret(name, value, after) ? name : [],
       );

@@ -74,7 +74,7 @@ function newSecretOfResource(sid: string, given: Partial<ResourceSettings>, know
   // Its seed, UEFI variables and TPM state follow later, when refusing them would lose data.
   if (definition && definition !== known.definition) return `a part of the definition of ${sid}`;
   if (probe !== publicProbe(probe) && probe !== known.probe) return `a part of the probe of ${sid}`;
-  const marks = secretMarksOf({ ...known, ...given });
+  const marks = secretMarksOf(sid, { ...known, ...given });
   return newParameter(sid, parameters, known.parameters, (name, value) => isSecret(name, value, marks));
 }
 

@@ -6,7 +6,7 @@
  * row here, then write the code that uses it.
  */
 
-import type { SecretMarks } from '../secrets.js';
+import { namingParametersOf, type SecretMarks } from '../secrets.js';
 
 /** The values that a setting can have, by the type in its row. */
 interface Values {
@@ -767,8 +767,9 @@ export function splitList(text: string): string[] {
   return text.split(/[,;\s]+/).filter((item) => item !== '');
 }
 
-export function secretMarksOf(settings: Partial<CommonSettings>): SecretMarks {
-  return { secret: splitList(settings.secretParameters ?? ''), public: splitList(settings.publicParameters ?? '') };
+export function secretMarksOf(sid: string, settings: Partial<CommonSettings>): SecretMarks {
+  const marked = splitList(settings.publicParameters ?? '');
+  return { secret: splitList(settings.secretParameters ?? ''), public: [...marked, ...namingParametersOf(sid)] };
 }
 
 // ---- probes ----

@@ -22,6 +22,7 @@ import { extendDriver } from '../../ports/extend-driver.js';
 import type { GuestAgent, OperationResult, ResourceDefinition, ResourceDriver } from '../../ports/resource-driver.js';
 import { Attempts, failure, httpStatus, NotBegun } from '../os/attempts.js';
 import type { CommandRunner } from '../os/process.js';
+import { seeOutputOf } from './outcomes.js';
 
 /**
  * Adds health probes to a driver.
@@ -106,6 +107,8 @@ interface Health {
   failures: number;
   /** The reason for the last failure. */
   reason: string;
+  /** What its command has printed then. That is for root alone. */
+  output: string;
   /**
    * Times of the last probe. One that could not be launched leaves them unchanged, so the next monitor operation
    * retries it.
@@ -171,6 +174,7 @@ class Probes {
         ...result,
         outcome: 'failed',
         detail: `${probeNamed(publicProbe(text))}failed ${times}: ${health.reason}`,
+        ...(probe.type === 'command' && { failure: { command: probe.file, exitStatus: null, output: health.output } }),
       };
     }
     if (!this.#inFlight.has(sid) && nowMs - health.begunMs >= intervalMs - earlyMs) {
@@ -204,7 +208,15 @@ class Probes {
       if (nowMs - Math.max(sinceMs, begunMs) > keptMs) this.forget(other);
     }
     const never = Number.NEGATIVE_INFINITY;
-    const counts = { hasSucceeded: false, failures: 0, reason: '', begunMs: never, endedMs: never, isHeldUp: false };
+    const counts = {
+      hasSucceeded: false,
+      failures: 0,
+      reason: '',
+      output: '',
+      begunMs: never,
+      endedMs: never,
+      isHeldUp: false,
+    };
     const health: Health = { probe, sinceMs: nowMs, renewals: isKnown ? known.renewals + 1 : 0, ...counts };
     this.#healths.set(sid, health);
     return health;
@@ -221,7 +233,10 @@ class Probes {
     const { begunMs } = health;
     this.#inFlight.add(sid);
     health.begunMs = this.#now();
-    const work = this.#launch(probe, definition, timeoutMs);
+    const work = this.#launch(probe, definition, timeoutMs, 'probe', (message) => {
+      health.output = message;
+      return message && seeOutputOf(sid);
+    });
     const failure = await work.catch((error: Error) => (error instanceof NotBegun ? error : error.message));
     this.#inFlight.delete(sid);
     if (failure instanceof NotBegun) {
@@ -250,10 +265,15 @@ class Probes {
     probe: Probe,
     definition: ResourceDefinition,
     timeoutMs: number,
-    name = 'probe',
+    name: string,
+    quote?: (message: string) => string,
   ): Promise<string | null> {
     if (probe.type === 'command')
-      return this.#attempts.run(`${name}:${definition.sid}`, { ...probe, environment: {}, timeoutMs, endsGroup: true });
+      return this.#attempts.run(
+        `${name}:${definition.sid}`,
+        { ...probe, environment: {}, timeoutMs, endsGroup: true },
+        quote,
+      );
     if (probe.type !== 'guest-agent') return reach(probe, timeoutMs);
     if (this.#guestAgent === undefined) throw new NotBegun('its type has no guest agent');
     return this.#guestAgent.ping(definition, timeoutMs).catch(({ message }: Error) => {

@@ -26,6 +26,11 @@ export function unable(detail: string): DriverOutcome {
   return { outcome: 'unable', detail };
 }
 
+/** The remedy for a failure that a program has explained. Its words may have secrets, so they go into `failure` alone. */
+export function seeOutputOf(sid: string): string {
+  return `see 'holdfast failed-starts ${sid}'`;
+}
+
 /** Carries out and times an operation. `failure` classifies an error. */
 export async function carryOut(
   operation: ResourceOperation | 'migrate',

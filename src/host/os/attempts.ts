@@ -27,10 +27,11 @@ export class Attempts {
   /**
    * Resolves with the reason for a failure; null if the program exits with status 0. The reason omits the program's
    * arguments, which may be passwords. @throws NotBegun
+   * @param quote gets the line of its output that explains a failure, and returns what the reason may say of that
    */
-  async run(name: string, program: Program): Promise<string | null> {
+  async run(name: string, program: Program, quote = (message: string) => message): Promise<string | null> {
     const explain = ({ stderr, stdout }: ProcessOutput): string =>
-      agentMessage(stderr, stdout, { argument: program.args.join('\n') });
+      quote(agentMessage(stderr, stdout, { argument: program.args.join('\n') }));
     // A user's program may choose its own locale.
     const environment = { LC_ALL: '', ...program.environment };
     const call = { ...program, environment, name, explain, keepBytes: 1_024, maxBytes: 16 * 1024 * 1024 };

@@ -167,7 +167,10 @@ t.test('a command that exits with 0 is healthy, any other has failed', async (t)
   t.pass('what the program leaves behind is ended');
 
   const bad = file('bad', 'echo "no rows" >&2; exit 3');
-  t.match(await resource({ probe: `command:${bad}` }).failure(), /failed once: exit status 3: no rows$/);
+  t.match(
+    await resource({ probe: `command:${bad}` }).failure(),
+    /failed once: exit status 3: see 'holdfast failed-starts ocf:web'$/,
+  );
   t.match(await resource({ probe: `command:${bad}x` }).failure(), /it cannot be run \(ENOENT\)$/);
   const hanging = file('hanging', `sleep 300 & echo $! >${list}; wait`);
   t.match(await resource({ probe: `command:${hanging}`, probeTimeoutS: 0.5 }).failure(), /no answer within 0.5 s$/);
@@ -221,8 +224,12 @@ t.test('the reason for a failure contains no argument of the program, not even p
       mode: 0o755,
     },
   );
-  const detail = await resource({ probe: `command:${script} --pasword=hunter2 admin` }).failure();
-  t.match(detail, /: unknown option \(argument\), or is it \(argument\)\? ask \(argument\)$/);
+  const { failure, monitor } = resource({ probe: `command:${script} --pasword=hunter2 admin` });
+  t.notMatch(await failure(), /unknown option|hunter2/);
+  t.match(
+    (await monitor({}, 0)).failure?.output,
+    /: unknown option \(argument\), or is it \(argument\)\? ask \(argument\)$/,
+  );
 });
 
 t.test('failures count after the first success, or when the time for the start is over', async (t) => {
