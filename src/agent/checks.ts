@@ -11,6 +11,7 @@ import type { Obstacle } from '../core/protocol/messages.js';
 import { type ClusterState, type Command, limits, type ServiceRecord } from '../core/state/cluster-state.js';
 import { type DataSite, siteOf } from '../core/state/data-evidence.js';
 import type { LocatedDisks } from '../core/state/disk-locations.js';
+import { type Footprint, noFootprint } from '../core/state/footprint.js';
 import {
   consequencesOf,
   type Finding,
@@ -19,6 +20,7 @@ import {
   obstacleFieldsOf,
   preventsStart,
 } from '../ports/finding.js';
+import type { Depth } from '../ports/observer.js';
 import {
   type Guests,
   hasDisks,
@@ -30,14 +32,17 @@ import {
 import type { ClaimRecorder } from './claims.js';
 import { isRecorder, nextRecord, sharingFindings } from './data/record.js';
 import type { AgentDrbd } from './drbd/drbd.js';
+import { differenceFindings, originOf } from './footprints/comparison.js';
+import { mergeFootprint } from './footprints/merge.js';
+import type { FootprintRecorder } from './footprints/recorder.js';
 
 /** The interval between two checks, so that a thousand resources cost next to nothing. */
 const gapMs = 1_000;
 /** All resources are checked again after this time, or later if there are many. */
 const roundMs = 60_000;
 /**
- * The check of a VM starts a service or more, which at one a second takes several per cent of a core on every node. So if
- * there are many resources, the round rests this long after a VM, but no more than `maxMs` in all.
+ * The check of a VM or of data starts a service or more, which at one a second takes several per cent of a core on every node. So if
+ * there are many resources, the round rests this long after one, but no more than `maxMs` in all.
  */
 const pace = { gapMs: 5_000, maxMs: 300_000 } as const;
 /** A check starts several programs, and an obstacle may last for years. */
@@ -58,7 +63,7 @@ export class Checks {
   #restEndMs = Number.NEGATIVE_INFINITY;
   /** Number of resources when the last round began. */
   #known = 0;
-  /** Resources with disks, as they were when their last check began. */
+  /** Resources that have disks or are observed, as they were when their last check began. */
   readonly #checked = new Map<string, ServiceRecord>();
   /** The resources with disks that were ignored at some time since this node last recorded them. */
   readonly #unmanaged = new Set<string>();
@@ -66,6 +71,7 @@ export class Checks {
   /** Null until the cluster is known. */
   #site: DataSite | null = null;
   #services: ClusterState['services'] = {};
+  #nodes: ClusterState['nodes'] = {};
   readonly #guests: readonly Guests[];
   #blockers: { readonly lists: readonly unknown[]; readonly all?: readonly MigrationBlocker[] | undefined } = {
     lists: [],
@@ -75,6 +81,7 @@ export class Checks {
   readonly #request: (command: Command) => Promise<unknown>;
   readonly #drbd: AgentDrbd | undefined;
   readonly #claims: ClaimRecorder | undefined;
+  readonly #footprints: FootprintRecorder | undefined;
 
   /** @param request submits a command to the log */
   constructor(
@@ -82,7 +89,9 @@ export class Checks {
     request: (command: Command) => Promise<unknown> = async () => undefined,
     drbd?: AgentDrbd,
     claims?: ClaimRecorder,
+    footprints?: FootprintRecorder,
   ) {
+    this.#footprints = footprints;
     this.#claims = claims;
     this.#drbd = drbd;
     this.#drivers = drivers;
@@ -96,6 +105,7 @@ export class Checks {
     const site = siteOf(state, selfId);
     this.#site = site;
     this.#services = services;
+    this.#nodes = state.nodes;
     const sinceMs = nowMs - this.#lastMs;
     if (sinceMs < gapMs) return;
     if (this.#checking !== null) {
@@ -121,9 +131,11 @@ export class Checks {
     const service = sid === undefined ? undefined : services[sid];
     if (service === undefined) return;
     this.#checking = service.sid;
-    if (typeOf(service.sid) === 'vm' || hasDisks(driverOf(this.#drivers, service.sid), service))
+    const driver = driverOf(this.#drivers, service.sid);
+    const isChanged = this.#checked.get(service.sid)?.footprint !== service.footprint;
+    if (typeOf(service.sid) === 'vm' || driver?.observer || hasDisks(driver, service))
       this.#checked.set(service.sid, service);
-    this.#check({ ...service, place: this.#placeOf(service) })
+    this.#check({ ...service, place: this.#placeOf(service) }, isChanged ? 'thorough' : 'routine')
       .then(({ located }) => {
         if (located !== null) this.#record(service, located, site);
         this.#claims?.noteCheck(service, located, site);
@@ -147,14 +159,16 @@ export class Checks {
       if (now === undefined || now === before) continue;
       const hasStarted = now.running && now.state === 'started' && (!before.running || before.uid !== now.uid);
       const isRedefined = now.definition !== before.definition || now.unsharedDisks !== before.unsharedDisks;
-      if (hasStarted || isRedefined || now.diskLocations !== before.diskLocations) return sid;
+      const isRecorded = now.diskLocations !== before.diskLocations || now.footprint !== before.footprint;
+      const isCompared = typeOf(sid) === 'vm' || now.footprint || hasDisks(driverOf(this.#drivers, sid), now);
+      if (isRecorded || (isCompared && (hasStarted || isRedefined))) return sid;
     }
     return undefined;
   }
 
   /** Its next check does not wait for the round, because its last one is known to be outdated. */
   recheckDisksOf(service: ServiceRecord): void {
-    if (hasDisks(driverOf(this.#drivers, service.sid), service)) this.#urgent.add(service.sid);
+    if (service.footprint || hasDisks(driverOf(this.#drivers, service.sid), service)) this.#urgent.add(service.sid);
   }
 
   /** A resource that is starting or moving may be on either node, so only one that simply runs has a place. */
@@ -168,7 +182,8 @@ export class Checks {
   #nextInRound(nowMs: number): string | undefined {
     if (nowMs < this.#restEndMs && this.#found.has(this.#waiting.at(-1) ?? '')) return undefined;
     const [sid, count] = [this.#waiting.pop(), this.#found.size];
-    const isPaced = sid !== undefined && typeOf(sid) === 'vm' && count * pace.gapMs > roundMs;
+    const isDear = sid !== undefined && (typeOf(sid) === 'vm' || this.#services[sid]?.footprint?.data.length);
+    const isPaced = isDear && count * pace.gapMs > roundMs;
     const paceMs = isPaced ? Math.min(pace.gapMs, pace.maxMs / count) : 0;
     // A tick may come a little early, and the next one a second later.
     this.#restEndMs = Math.max(this.#restEndMs, nowMs + paceMs - gapMs / 2);
@@ -203,16 +218,46 @@ export class Checks {
 
   /** Checks one resource now. Rejects with a HoldfastError if the check is inconclusive. */
   async of(resource: ResourceDefinition): Promise<readonly Finding[]> {
-    return (await this.#check({ place: this.#placeOf(this.#services[resource.sid]), ...resource })).found;
+    const service = this.#services[resource.sid];
+    const place = this.#placeOf(service);
+    if (
+      service !== undefined &&
+      place === 'here' &&
+      this.#site !== null &&
+      driverOf(this.#drivers, service.sid)?.observer
+    )
+      await this.#footprints?.look(service, this.#site, 'thorough').catch(unanswered);
+    return (await this.#check({ place, ...resource }, 'thorough')).found;
+  }
+
+  /** Returns how this node differs from the one that has made the footprint of a resource. */
+  async differencesFrom(resource: ResourceDefinition, depth: Depth): Promise<readonly Finding[]> {
+    const observer = driverOf(this.#drivers, resource.sid)?.observer;
+    if (observer === undefined || resource.place === 'here') return [];
+    const origin = originOf(this.#nodes, resource, this.#site?.nodeId ?? 0);
+    return differenceFindings(observer, resource, origin, depth).catch(unanswered);
   }
 
   /**
    * Finds the storage behind the disks of a resource; null if it has none. Rejects with a HoldfastError if that
    * cannot be determined.
    */
-  async locateDisks(resource: ResourceDefinition): Promise<LocatedDisks | null> {
-    const driver = driverOf(this.#drivers, resource.sid);
+  async locateDisks(given: ResourceDefinition): Promise<LocatedDisks | null> {
+    const driver = driverOf(this.#drivers, given.sid);
+    const isNew = driver?.observer !== undefined && !given.footprint && !Object.hasOwn(this.#services, given.sid);
+    const resource = isNew ? { ...given, footprint: await this.firstFootprintOf(given, 'urgent') } : given;
     return (await (hasDisks(driver, resource) ? driver?.locateDisks?.(resource).catch(unanswered) : null)) ?? null;
+  }
+
+  /**
+   * Returns what a resource that is not managed yet uses on this node, or else what its definition says. It may be meant for
+   * another node, so this one need not have its engine. Its first run makes the record that counts.
+   */
+  async firstFootprintOf(resource: ResourceDefinition, depth: Depth): Promise<Footprint> {
+    const observer = driverOf(this.#drivers, resource.sid)?.observer;
+    const seen = await observer?.observe(resource, depth).catch(() => null);
+    if (seen) return mergeFootprint(noFootprint, seen, depth);
+    return { ...noFootprint, data: (await observer?.declaredData?.(resource).catch(() => null))?.data ?? [] };
   }
 
   /** Returns why this node does not have the resource's data, according to the last check. */
@@ -220,11 +265,14 @@ export class Checks {
     return this.#found.get(sid)?.find((each) => each.isAboutData && preventsStart(each))?.text;
   }
 
-  async #check(resource: ResourceDefinition) {
+  async #check(resource: ResourceDefinition, depth: Depth) {
     // These come first, because they explain a missing disk.
     const ofDrbd = this.#drbd?.uses(resource) ? await this.#drbd.findingsOn(resource) : [];
     const ofDriver = (await driverOf(this.#drivers, resource.sid)?.check?.(resource).catch(unanswered)) ?? [];
-    const own = [...ofDrbd, ...ofDriver];
+    // A node that lacks the program also lacks its files and its user, which is no news.
+    const isCompared =
+      driverOf(this.#drivers, resource.sid)?.observer && !ofDriver.some((each) => keepsOffNode(each, resource));
+    const own = [...ofDrbd, ...ofDriver, ...(isCompared ? await this.differencesFrom(resource, depth) : [])];
     const isLocated = resource.place !== 'being-added' && hasDisks(driverOf(this.#drivers, resource.sid), resource);
     const located = isLocated ? await this.locateDisks(resource) : null;
     const found = located && this.#site ? [...own, ...sharingFindings(resource, located, this.#site)] : own;

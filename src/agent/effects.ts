@@ -17,6 +17,7 @@ import type { ClaimRecorder } from './claims.js';
 import type { Arrivals } from './data/arrivals.js';
 import { diskSearchFor, refuseStart, startOnOwnData } from './data/starts.js';
 import type { AgentDrbd } from './drbd/drbd.js';
+import type { ObservedOperations } from './footprints/operations.js';
 
 // ---- resources ----
 
@@ -34,6 +35,7 @@ export interface Circumstances {
     | undefined;
   readonly drbd?: AgentDrbd | undefined;
   readonly claims?: ClaimRecorder | undefined;
+  readonly observed?: ObservedOperations | undefined;
 }
 
 /**
@@ -55,7 +57,7 @@ export async function operate(
     const detail = `this node has no driver for resources of type '${type}'`;
     return { operationId, outcome: 'unable', detail, monitorIntervalMs: driverlessIntervalMs };
   }
-  const run = (): Promise<OperationResult> => drive(driver, effect, service, circumstances);
+  const run = (): Promise<OperationResult> => driveObserved(driver, effect, service, circumstances);
   const { drbd } = circumstances;
   const ended = drbd === undefined || effect.operation === 'migrate' ? run() : drbd.run(effect.operation, service, run);
   const interval = driver.monitorIntervalMs(service).catch(() => defaultIntervalMs);
@@ -76,6 +78,24 @@ export function afterDriverBug({ operationId, operation }: Effect & { type: 'ope
     detail: 'its driver has hit a bug',
     monitorIntervalMs: defaultIntervalMs,
   };
+}
+
+function driveObserved(
+  driver: ResourceDriver,
+  effect: Effect & { type: 'operate' },
+  resource: ResourceDefinition,
+  circumstances: Circumstances,
+): Promise<OperationResult> {
+  const [{ observer }, { operation, service }, { observed, site }] = [driver, effect, circumstances];
+  const run = (): Promise<OperationResult> => drive(driver, effect, resource, circumstances);
+  if (observer === undefined || observed === undefined) return run();
+  if (operation === 'stop') return observed.stop(observer, service, resource, site, run);
+  if (operation !== 'start')
+    return run().then((result) => observed.afterMonitor(observer, service, resource, site, result));
+  return observed
+    .refusalOfStart(observer, resource, site)
+    .then((refusal) => (refusal === null ? run() : refuseStart(driver, resource, refusal)))
+    .then((result) => observed.afterStart(driver, service, site, result));
 }
 
 function drive(

@@ -2,6 +2,7 @@
 
 import { managerInput } from '../core/node/manager-turn.js';
 import { isIdleWitness } from '../core/node/members.js';
+import { siteOf } from '../core/state/data-evidence.js';
 import { nodeName } from '../core/state/electorate.js';
 import type { Clock } from '../ports/clock.js';
 import { Checks } from './checks.js';
@@ -9,6 +10,8 @@ import { ClaimRecorder } from './claims.js';
 import { Arrivals } from './data/arrivals.js';
 import { Definitions } from './definitions.js';
 import { AgentDrbd } from './drbd/drbd.js';
+import { ObservedOperations } from './footprints/operations.js';
+import { FootprintRecorder } from './footprints/recorder.js';
 import { HealthWatch } from './health/watch.js';
 import type { AgentLoop } from './loop.js';
 import { NodeReporter } from './node-report.js';
@@ -22,9 +25,11 @@ export class HostMonitors {
   readonly drbd: AgentDrbd | undefined;
   readonly checks: Checks;
   readonly claims: ClaimRecorder;
+  readonly observed: ObservedOperations;
   readonly definitions: Definitions;
   readonly supplies: HealthWatch;
   readonly arrivals: Arrivals;
+  readonly #footprints: FootprintRecorder;
   readonly #reboot: RebootReporter | undefined;
   readonly #reporter: NodeReporter;
   readonly #loop: AgentLoop;
@@ -36,8 +41,11 @@ export class HostMonitors {
     this.#loop = loop;
     this.#clock = clock;
     this.drbd = drbd && new AgentDrbd(node, { ...ports, drbd }, request);
-    this.claims = new ClaimRecorder({ drivers, request, state: () => node.log.committed });
-    this.checks = new Checks(drivers, request, this.drbd, this.claims);
+    const recording = { drivers, clock, request, state: () => node.log.committed };
+    this.claims = new ClaimRecorder(recording);
+    this.#footprints = new FootprintRecorder(recording);
+    this.observed = new ObservedOperations(this.#footprints, recording);
+    this.checks = new Checks(drivers, request, this.drbd, this.claims, this.#footprints);
     this.definitions = new Definitions({
       node,
       drivers,
@@ -74,6 +82,7 @@ export class HostMonitors {
     // A witness has neither the storage nor the networks of the resources.
     if (cluster === null || isIdleWitness(cluster)) return;
     report('checks', () => this.checks.advance(log.committed, cluster.selfId, clock.bootMs()));
+    report('footprints', () => this.#footprints.advance(siteOf(log.committed, cluster.selfId), clock.bootMs()));
     report('definitions', () => this.definitions.tick());
     this.followArrivals();
     report('drbd', () =>

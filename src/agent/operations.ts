@@ -34,20 +34,26 @@ export class Operations {
   operate(effect: Effect & { type: 'operate' }): void {
     const { operationId, operation, service } = effect;
     const { node, report, dispatch, noteBug } = this.#loop;
-    const { definitions, supplies, checks, drbd, claims } = this.#monitors;
+    const { definitions, supplies, checks, drbd, claims, observed } = this.#monitors;
     const resource = definitions.resourceOf(service);
     const site = siteOf(node.log.committed, node.cluster?.selfId ?? 0);
     const move = operation === 'migrate' ? this.#beginMove(effect) : undefined;
     // The promise settles after the other effects of this step have been executed, as the core requires.
-    operate(this.#ports.drivers, effect, resource, { site, move, drbd, claims })
+    operate(this.#ports.drivers, effect, resource, { site, move, drbd, claims, observed })
       .finally(() => this.#moves.delete(operationId))
       .then(({ definition, summary = '', paused, failure, ...outcome }) => {
         report('operations', () => {
           supplies.noteResult(service.sid, { outcome: outcome.outcome, ...(paused && { paused }) });
           if (operation === 'start' && outcome.outcome === 'unable') checks.recheckDisksOf(service);
-          if (operation === 'start' && outcome.outcome !== 'running') {
+          if (failure !== undefined || (operation === 'start' && outcome.outcome !== 'running')) {
             const atMs = Math.round(this.#ports.clock.wallMs());
-            noteFailedStart(this.failedStarts, service, atMs, { detail: outcome.detail, ...(failure && { failure }) });
+            noteFailedStart(
+              this.failedStarts,
+              service,
+              atMs,
+              { detail: outcome.detail, ...(failure && { failure }) },
+              operation === 'start',
+            );
           }
           this.#counts.onOperated(operation, outcome.outcome, resource.place === 'here');
         });

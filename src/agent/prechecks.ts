@@ -7,7 +7,7 @@ import { typeOf } from '../core/names.js';
 import type { PrecheckedResource, PrecheckQuestion, Sighting } from '../core/protocol/messages.js';
 import type { ClusterState } from '../core/state/cluster-state.js';
 import type { Clock } from '../ports/clock.js';
-import { keepsOffNode } from '../ports/finding.js';
+import { keepsOffNode, preventsStart } from '../ports/finding.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
 import type { Checks } from './checks.js';
 import { CopySearch } from './copies.js';
@@ -27,15 +27,37 @@ export interface PrecheckingHost {
   readonly self: () => PrecheckingNode;
   readonly services: () => ClusterState['services'];
   readonly check: Checks['of'];
+  readonly compare: Checks['differencesFrom'];
 }
 
 export function precheckAnswers(host: PrecheckingHost): (question: PrecheckQuestion) => Promise<Sighting[]> {
   const search = new CopySearch(host.drivers, host.clock, (sid) => Object.hasOwn(host.services(), sid));
   return async ({ resources, sought, checked }) => {
+    const [first] = resources;
+    if (first?.footprint !== undefined) return compareNow(host, first);
     if (sought === undefined && checked === undefined) return precheckHere(host.drivers, resources, host.self());
     if (host.self().isWitness) return [];
     return checked === undefined ? search.find(sought ?? []) : checkNow(host, checked);
   };
+}
+
+/** Returns a sighting for each way in which this host differs from the one that runs a new resource. */
+async function compareNow(
+  { self, compare, clock }: PrecheckingHost,
+  resource: PrecheckedResource,
+): Promise<Sighting[]> {
+  const { sid, nodeId } = resource;
+  if (self().isWitness || nodeId === null || nodeId === self().selfId) return [];
+  const findings = await within(
+    clock,
+    precheckMs,
+    compare({ ...resource, unsharedDisks: 'refuse', lastRun: { nodeId } }, 'thorough'),
+  );
+  return (findings ?? []).map((each) => ({
+    about: sid,
+    problem: each.text,
+    ...(preventsStart(each) && { effect: 'obstacle' }),
+  }));
 }
 
 /** The sighting has a problem if the check is inconclusive. */

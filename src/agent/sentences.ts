@@ -91,6 +91,7 @@ export function describe(command: Command, name: Name): string {
     case 'service-rescue-expired':
     case 'service-disks-located':
     case 'service-claims-changed':
+    case 'service-observed':
     case 'service-tpm-changed':
     case 'service-unstored':
     case 'service-drbd-changed':
@@ -197,6 +198,10 @@ function describeService(command: Extract<Command, { type: `service-${string}` }
       return describeReplicas(command, name);
     case 'service-claims-changed':
       return `${command.sid} claims ${list([...new Set(command.claims.map(({ id, name = id }) => name))]) || 'nothing'}`;
+    case 'service-observed':
+      return command.footprint.unknown === undefined
+        ? `${command.sid} was seen to keep ${command.footprint.data.length === 0 ? 'no data' : `its data in ${list(command.footprint.data)}`}`
+        : `it is unknown where ${command.sid} keeps its data, because ${command.footprint.unknown}`;
     case 'service-disks-located': {
       const [first] = command.diskLocations;
       if (first !== undefined && command.diskLocations.every(isPresumed))

@@ -9,6 +9,7 @@ import { nameOfChoice } from '../core/placement/rules.js';
 import { textsOf } from '../core/problem.js';
 import type { Obstacle } from '../core/protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
+import { hashOf } from '../core/state/digest.js';
 import { mayRun } from '../core/state/service-states.js';
 import { newestDefinitionOn, unstoredProblem } from '../core/state/unstored.js';
 import { isAboutLeaving, obstacleFieldsOf } from '../ports/finding.js';
@@ -94,9 +95,8 @@ export async function checkResource(
       ? []
       : [{ text: 'it lacks the newest definition', prevents: true }]),
   ];
-  const replies = known === undefined ? [] : await hosts.askHosts({ kind: 'precheck', resources: [], checked: sid });
-  agent.refresh?.();
-  const own = await agent.checks.of(resource).then(
+  const replies = known === undefined ? [] : await checkOnAllHosts(agent, hosts, sid);
+  const own = await agent.checks.of(agent.node.log.committed.services[sid] ?? resource).then(
     (findings) => {
       warnings.push(...textsOf(findings.filter(isAboutLeaving)));
       const obstacles = findings
@@ -126,6 +126,18 @@ export async function checkResource(
     return { node, isFresh: false, canRun: null, findings: [...findings, problem] };
   });
   return { report: { sid, warnings, nodes: [own, ...reports].sort((a, b) => compareText(a.node, b.node)) }, fixed };
+}
+
+/** Its node observes it for the check. If that shows anything new, the others have to compare themselves again. */
+async function checkOnAllHosts(agent: InspectedAgent, hosts: HostAccess, sid: string) {
+  const footprint = () => hashOf(agent.node.log.committed.services[sid]?.footprint);
+  const ask = async () => {
+    const replies = await hosts.askHosts({ kind: 'precheck', resources: [], checked: sid });
+    agent.refresh?.();
+    return replies;
+  };
+  const [before, replies] = [footprint(), await ask()];
+  return footprint() === before ? replies : ask();
 }
 
 const unanswered = 'its agent has not answered, or is too old to check it on request';

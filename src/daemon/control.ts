@@ -46,6 +46,7 @@ export function createExchanges(
     inquiries: createInquiries(drivers, host.run, incarnation, clock, self, migration.links, rebootHost, {
       services: () => agent().node.log.committed.services,
       check: (resource) => agent().checks.of(resource),
+      compare: (resource, depth) => agent().checks.differencesFrom(resource, depth),
     }),
   };
 }

@@ -10,11 +10,14 @@ import type { Config } from '../host/config.js';
 import { configuredNodes } from '../host/corosync/conf-watch.js';
 import { HostDrbd } from '../host/drbd/drbd.js';
 import { ComposeDriver } from '../host/drivers/containers/compose-driver.js';
-import { ContainerDisks } from '../host/drivers/containers/container-data.js';
+import { containerHost } from '../host/drivers/containers/container-host.js';
 import { Docker } from '../host/drivers/containers/docker.js';
+import { UnitContainerObserver } from '../host/drivers/containers/unit-container-observer.js';
 import { UnitContainers } from '../host/drivers/containers/unit-containers.js';
 import { Bus } from '../host/drivers/dbus/bus.js';
 import { DrbdDriver } from '../host/drivers/drbd-driver.js';
+import { HostInspector } from '../host/drivers/footprints/host-inspector.js';
+import { withReplicatedMounts } from '../host/drivers/footprints/replicated-mounts.js';
 import { withProbes } from '../host/drivers/health-probes.js';
 import { Libvirt } from '../host/drivers/libvirt/libvirt.js';
 import { UnchangedVms } from '../host/drivers/libvirt/unchanged-vms.js';
@@ -24,7 +27,8 @@ import { ContainerDriver } from '../host/drivers/systemd/container-driver.js';
 import { MonitorServices } from '../host/drivers/systemd/monitor-services.js';
 import { Systemd } from '../host/drivers/systemd/systemd.js';
 import { TransientServices } from '../host/drivers/systemd/transient-services.js';
-import { UnitDriver } from '../host/drivers/systemd/unit-driver.js';
+import { UnitDriver, unitsOf } from '../host/drivers/systemd/unit-driver.js';
+import { UnitObserver } from '../host/drivers/systemd/unit-observer.js';
 import { type CommandRunner, runChild } from '../host/os/process.js';
 import { isService } from '../host/os/systemd-notify.js';
 import type { HostStartGuard } from '../host/start-guard.js';
@@ -69,8 +73,17 @@ export function createDrivers(
   const committed = () => node().log.committed;
   const warn = (text: string) => log.warn({}, text);
   const storage = new Storage(run);
-  const [docker, disks] = [new Docker(systemd), new ContainerDisks(storage, run)];
-  const containers = new UnitContainers(systemd, docker, disks, run);
+  const monitors = services && new MonitorServices(services, operationsDirectory);
+  const inspector = new HostInspector(monitors === null ? run : (name, request) => monitors.run(name, request, true));
+  const engines = containerHost(new Docker(systemd), storage, inspector, run);
+  const containers = new UnitContainers(systemd, engines.docker, engines.engines);
+  const observer = new UnitObserver({
+    systemd,
+    storage,
+    inspector,
+    containers: new UnitContainerObserver(systemd, engines, containers),
+    isResource: (unit) => Object.values(committed().services).some((each) => unitsOf(each).includes(unit)),
+  });
   const units = {
     storage,
     run,
@@ -98,15 +111,14 @@ export function createDrivers(
       ocfRoot,
       systemd,
       storage,
-      ...(services && { operations: new MonitorServices(services, operationsDirectory) }),
+      ...(monitors && { operations: monitors }),
+      observation: { inspector, slice: services && '/sys/fs/cgroup/system.slice' },
       clusterNodes: configuredNodes,
       onLeftover: warn,
     }),
-    new UnitDriver(systemd, { ...units, containers, guard: guard.units }),
+    new UnitDriver(systemd, { ...units, containers, observer, guard: guard.units }),
     new ComposeDriver({
-      docker,
-      disks,
-      run,
+      ...engines,
       notesDirectory: operationsDirectory,
       permitOf: (sid) => guard.units.permitOf(sid),
     }),
@@ -117,5 +129,7 @@ export function createDrivers(
       proxmox === null ? driver : Object.assign(driver, { defaults: defaultsOf(driver.type, true) }),
   );
   const ofDrbd = { drbd, isConfigured: (sid: string) => committed().services[sid] !== undefined };
-  return new Map(drivers.map((each) => [each.type, withProbes(withDrbdData(each, ofDrbd), run, undefined, warn)]));
+  const complete = (driver: ResourceDriver) =>
+    withProbes(withDrbdData(withReplicatedMounts(driver, units.resources), ofDrbd), run, undefined, warn);
+  return new Map(drivers.map((each) => [each.type, complete(each)]));
 }

@@ -21,7 +21,7 @@ export function createInquiries(
   self: () => PrecheckingNode & { readonly name: string },
   links: Pick<HostMigrationLinks, 'testNow'>,
   rebootHost: RebootHost,
-  managed: Pick<PrecheckingHost, 'services' | 'check'>,
+  managed: Pick<PrecheckingHost, 'services' | 'check' | 'compare'>,
 ): Inquiries {
   const precheck = precheckAnswers({ drivers, clock, self, ...managed });
   const examine = async (question: HostQuestion): Promise<readonly Sighting[]> => {

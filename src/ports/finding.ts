@@ -4,7 +4,7 @@ import type { Problem } from '../core/problem.js';
 import type { Obstacle } from '../core/protocol/messages.js';
 import { type DiskOwner, dependsOnOthers } from '../core/state/disk-locations.js';
 
-export interface Finding extends Problem, Pick<Obstacle, 'isAboutData'> {
+export interface Finding extends Problem, Pick<Obstacle, 'isAboutData' | 'isDifference'> {
   readonly effect: FindingEffect;
   /** Fixes it. Absent if an operator has to. */
   readonly fix?: () => Promise<void>;
@@ -25,6 +25,8 @@ export type FindingEffect =
   | 'advice'
   /** It would start here without a medium or a disk. With `isAboutData`: without writes that another node has. */
   | 'starts-incomplete'
+  /** It would start here with another configuration or program than it last ran with. */
+  | 'differs'
   /** Its live migration to this node would fail. */
   | 'cannot-migrate-here'
   /** Its live migration from this node would be refused. */
@@ -50,6 +52,7 @@ const consequences: Readonly<Record<FindingEffect, Consequences>> = {
   unsafe: { add: 'refused', keepsOff: 'never', warns: true },
   advice: { add: 'advised', keepsOff: 'never', warns: true },
   'starts-incomplete': { add: 'advised', keepsOff: 'never', warns: false, onArrival: 'start' },
+  differs: { add: 'advised', keepsOff: 'never', warns: false, onArrival: 'start' },
   'cannot-migrate-here': { add: 'advised', keepsOff: 'never', warns: false, onArrival: 'migration' },
   'cannot-migrate-away': { add: 'advised', keepsOff: 'never', warns: true, isAboutLeaving: true },
 };
@@ -74,7 +77,8 @@ export function isAboutLeaving(finding: Finding): boolean {
 }
 
 /** Translates the effect to the fields of a node's report. */
-export function obstacleFieldsOf(finding: Finding): Pick<Obstacle, 'prevents' | 'concerns'> {
+export function obstacleFieldsOf(finding: Finding): Pick<Obstacle, 'prevents' | 'concerns' | 'isDifference'> {
   const { onArrival } = consequencesOf(finding);
-  return { prevents: preventsStart(finding), ...(onArrival && { concerns: onArrival }) };
+  const marks = finding.isDifference && ({ isDifference: true } as const);
+  return { prevents: preventsStart(finding), ...(onArrival && { concerns: onArrival }), ...marks };
 }

@@ -12,11 +12,12 @@ import type { CommonSettings } from '../core/state/settings.js';
 import type { TpmState } from '../core/state/tpm.js';
 import type { UnstoredPart } from '../core/state/unstored.js';
 import type { Finding } from './finding.js';
+import type { Observer } from './observer.js';
 
 /** A resource with its settings, which are absent while it is being added. */
 export interface ResourceDefinition
   extends Partial<CommonSettings>,
-    Pick<DiskOwner, 'diskLocations' | 'hasRun' | 'lastRun'> {
+    Pick<DiskOwner, 'diskLocations' | 'footprint' | 'hasRun' | 'lastRun'> {
   /** `type:name`, for instance `ocf:web`. */
   readonly sid: string;
   /** The OCF resource agent, such as `ocf:heartbeat:IPaddr2`; empty for types that need none. */
@@ -270,7 +271,7 @@ export type DriverOutcome = Outcome & {
    * soon as the storage works. If it was so when it migrated away, its new node has to resume it.
    */
   readonly paused?: 'storage' | 'other';
-  /** What has failed in a start. Unlike `detail`, it may contain secrets. */
+  /** The program that has failed, and what it has printed. Unlike `detail`, that may contain secrets, and is for root alone. */
   readonly failure?: { readonly command: string | null; readonly exitStatus: number | null; readonly output: string };
   /** The guest has rebooted since the last operation. */
   readonly hasRebooted?: true;
@@ -359,6 +360,8 @@ export interface ResourceDriver {
   readonly agents?: ResourceAgents;
   readonly vms?: DefinedVms;
   readonly guests?: Guests;
+  /** Absent if the definition says all that a resource of this type uses. */
+  readonly observer?: Observer | undefined;
   /** Checks the definition, for instance against the metadata of its resource agent. Rejects with a HoldfastError. */
   validate(definition: ResourceDefinition): Promise<void>;
   /**

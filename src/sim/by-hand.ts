@@ -1,5 +1,6 @@
 /** What happens to resources behind Holdfast's back. */
 
+import type { Fault } from './faults.js';
 import { lacksData } from './invariants/rules/data.js';
 import type { DiskPlace } from './world/disk-locations.js';
 import type { SimNode } from './world/node.js';
@@ -67,6 +68,22 @@ export function swapDisk(world: World, sid: string, nodeId: number, place: DiskP
   const hasJustStarted = world.where(sid).some((node) => node.nodeId === nodeId) && !isRecorded;
   if (isBusy || hasJustStarted || state === 'migrate') return;
   world.resources.disks.set(sid, nodeId, place);
+  // A start may be refused, and its back-off outlasts the cause.
+  world.resources.refused.add(sid);
+}
+
+export function installService(world: World, { sid, storage, opensAfterMs }: Fault & { kind: 'service' }): void {
+  const { habits } = world.resources.disks.services;
+  if (!habits.has(sid)) habits.set(sid, { storage, opensAfterMs });
+}
+
+/** A change on the service's own node would be an update, and no comparison can see one during a start. */
+export function changeNode(world: World, { sid, on, what }: Fault & { kind: 'node-differs' }): void {
+  const { nodeId, targetId, lastRun } = world.state.services[sid] ?? {};
+  const isBusy = [...world.resources.pending].some((each) => each.sid === sid && each.operation !== 'monitor');
+  if (isBusy || [nodeId, targetId, lastRun?.nodeId, ...world.where(sid).map((each) => each.nodeId)].includes(on))
+    return;
+  world.resources.disks.services.setDifference(sid, on, what);
   // A start may be refused, and its back-off outlasts the cause.
   world.resources.refused.add(sid);
 }

@@ -8,8 +8,10 @@ import { hasBoundedProbeWait } from '../core/state/probes.js';
 import { tpmClaimUidOf } from '../core/state/tpm.js';
 import { protocolVersion } from '../core/versions.js';
 import {
+  changeNode,
   die,
   install,
+  installService,
   leaveParts,
   startByHand,
   startSecondCopy,
@@ -185,6 +187,12 @@ export class FaultInjection {
         break;
       case 'disk-location':
         swapDisk(world, fault.sid, fault.on, fault.place);
+        break;
+      case 'service':
+        installService(world, fault);
+        break;
+      case 'node-differs':
+        changeNode(world, fault);
         break;
       case 'edit-definition': {
         const [host] = world.where(fault.sid);

@@ -16,6 +16,7 @@ import type { ForeignStore } from './world/foreign-store.js';
 import type { StorageName, StorageState, UplinkState } from './world/health.js';
 import type { DiskBehaviour } from './world/heartbeat-disk.js';
 import type { NetworkOptions } from './world/options.js';
+import type { DifferenceKind, ServiceHabits } from './world/services.js';
 import type { WatchdogFault } from './world/watchdog.js';
 
 export type Fault =
@@ -145,6 +146,10 @@ export type Fault =
   | { readonly kind: 'load'; readonly sid: string; readonly cpus: number; readonly memoryShare: number }
   /** What the node finds behind the path of the VM's disk. */
   | { readonly kind: 'disk-location'; readonly on: number; readonly sid: string; readonly place: DiskPlace }
+  /** The resource that is about to be added under this name is a service, whose data shows only while it runs. */
+  | ({ readonly kind: 'service'; readonly sid: string } & ServiceHabits)
+  /** The node differs from the others in this, or with null in nothing. */
+  | { readonly kind: 'node-differs'; readonly on: number; readonly sid: string; readonly what: DifferenceKind | null }
   /** A user edits the VM's definition on the node that runs it. */
   | { readonly kind: 'edit-definition'; readonly sid: string; readonly isTooLong: boolean }
   /** The node has a new state of the VM's TPM, whether or not the VM runs there. Empty: it is too large to store. */

@@ -58,6 +58,10 @@ export function describeFault(fault: Fault): string {
       return `${fault.sid} uses ${fault.cpus} cores and ${Math.round(fault.memoryShare * 100)} % of its memory`;
     case 'disk-location':
       return `the disk of ${fault.sid} on node${fault.on}: ${fault.place}`;
+    case 'service':
+      return `${fault.sid} is a service with ${fault.storage} data, which it opens after ${fault.opensAfterMs} ms`;
+    case 'node-differs':
+      return `node${fault.on} has ${fault.what === null ? 'all that is usual' : `another ${fault.what}`} for ${fault.sid}`;
     case 'edit-definition':
       return `the definition of ${fault.sid} is edited${fault.isTooLong ? ', and too long to store' : ''}`;
     case 'tpm':

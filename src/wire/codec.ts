@@ -24,6 +24,7 @@ import {
   electorateSchema,
   entriesSchema,
   fenceBound,
+  footprintSchema,
   lastActive,
   lineage,
   longText,
@@ -217,6 +218,7 @@ const precheckedResource = z.object({
   definition: z.string().max(limits.definition),
   requires: z.array(sid),
   after: z.array(sid),
+  footprint: z.exactOptional(footprintSchema),
   probe: z.exactOptional(longText),
   probeTimeoutS: z.exactOptional(count),
 });
@@ -337,6 +339,7 @@ const nodeReport = z.object({
         prevents: z.boolean(),
         concerns: z.exactOptional(z.enum(['migration', 'start', 'refusal'])),
         isAboutData: z.exactOptional(z.literal(true)),
+        isDifference: z.exactOptional(z.literal(true)),
       }),
     )
     .max(limits.obstacles),

@@ -13,6 +13,7 @@ import { longestShutdownWaitS, shutdownPhases } from '../core/state/cluster-shut
 import { type Command, fencingProofs, limits, rescues } from '../core/state/cluster-state.js';
 import { storageKinds } from '../core/state/disk-locations.js';
 import type { Electorate, Votes } from '../core/state/electorate.js';
+import { traitKinds } from '../core/state/footprint.js';
 import { maxHosts } from '../core/state/lineage.js';
 import { activePhases, partKinds, rebootPhases } from '../core/state/rolling-reboot.js';
 import { serviceStates } from '../core/state/service-states.js';
@@ -89,6 +90,14 @@ const diskLocations = z
     }),
   )
   .max(limits.diskLocations);
+const footprint = z.strictObject({
+  data: z.array(longText).max(limits.diskLocations),
+  unknown: z.exactOptional(longText),
+  traits: z.array(z.strictObject({ kind: z.enum(traitKinds), name: longText, value: longText })).max(limits.traits),
+});
+
+export { footprint as footprintSchema };
+
 const claims = z
   .array(
     z.strictObject({
@@ -410,6 +419,7 @@ const loggedCommand = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('service-running'), sid, uid: count }),
   z.strictObject({ type: z.literal('service-rescue-expired'), sid, expectUid: count }),
   z.strictObject({ type: z.literal('service-disks-located'), sid, expectUid: count, diskLocations }),
+  z.strictObject({ type: z.literal('service-observed'), sid, expectUid: count, footprint, diskLocations }),
   z.strictObject({ type: z.literal('service-claims-changed'), sid, expectUid: count, claims }),
   z.strictObject({ type: z.literal('service-tpm-changed'), sid, tpm, claimUid: count.nullable() }),
   z.strictObject({
@@ -510,6 +520,7 @@ const serviceRecord = z.strictObject({
     }),
   ),
   diskLocations: z.exactOptional(diskLocations),
+  footprint: z.exactOptional(footprint),
   claims: z.exactOptional(claims),
   drbd: z.exactOptional(
     z.strictObject({

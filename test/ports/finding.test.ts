@@ -11,6 +11,7 @@ t.test('each effect has its fields in the report of a node', async (t) => {
     unsafe: { prevents: false },
     advice: { prevents: false },
     'starts-incomplete': { prevents: false, concerns: 'start' },
+    differs: { prevents: false, concerns: 'start' },
     'cannot-migrate-here': { prevents: false, concerns: 'migration' },
     'cannot-migrate-away': { prevents: false },
   };

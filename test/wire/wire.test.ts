@@ -362,6 +362,14 @@ const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command
       claim: { kind: 'connected', names: ['r0'], peerId: 2, isInSync: true, expectIndex: 7 },
     },
   ],
+  'service-observed': [
+    {
+      sid: 'unit:db',
+      expectUid: 3,
+      footprint: { data: ['/srv/db'], unknown: 'it hides', traits: [{ kind: 'user', name: 'postgres', value: '105' }] },
+      diskLocations: [],
+    },
+  ],
   'service-claims-changed': [
     {
       sid: 'vm:100',

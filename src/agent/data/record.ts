@@ -13,6 +13,7 @@ import {
   remedyForUnknown,
   remedyForUnshared,
   unboundOf,
+  unobservedProblem,
   wordsForDisk,
 } from '../../core/state/data-evidence.js';
 import { hashOf } from '../../core/state/digest.js';
@@ -28,6 +29,7 @@ import {
   type LocatedDisks,
   type RecordedLocation,
 } from '../../core/state/disk-locations.js';
+import { unobservedPath } from '../../core/state/footprint.js';
 import { type Finding, preventsStart } from '../../ports/finding.js';
 import type { ResourceDefinition } from '../../ports/resource-driver.js';
 
@@ -57,7 +59,9 @@ function mayClearUp({ kind, recorded, found }: DataDoubt, resource: DiskOwner): 
   if (!dependsOnOthers(resource) || kind === 'unbound') return false;
   if (recorded === undefined) return true;
   const isActive = found !== null && recorded.kind === 'device' && found.kind === 'device';
-  return !(recorded.kind === 'root' || lacksIdentity(recorded) || isActive);
+  // The resource that mounts a service's file system answers for the disks below it.
+  const isMounted = resource.footprint !== undefined && recorded.kind === 'local';
+  return !(recorded.kind === 'root' || (lacksIdentity(recorded) && !isMounted) || isActive);
 }
 
 /** True if no other node can show that it has the same storage. */
@@ -73,6 +77,8 @@ export function sharingRemarks(owner: DiskOwner, located: LocatedDisks): string[
       ? 'so it cannot fail over'
       : 'so another node would start it from any file of that name';
   const remarks = dataIn(located, owner).flatMap((location) => {
+    if (location.isReplicated) return [];
+    if (location.path === unobservedPath) return unobservedProblem(owner.sid, location, `, ${effect}`).text;
     const [disk, where] = [wordsForDisk(location), `(it is on ${location.storage}), ${effect}`];
     if (isPrivate(location, owner)) return `${disk} is not shared ${where}: ${remedyForUnshared(owner.sid)}`;
     if (!lacksIdentity(location)) return [];
@@ -96,7 +102,7 @@ export function firstRecord(owner: DiskOwner, located: LocatedDisks, site: DataS
 }
 
 function entryOf(
-  { isEmpty: _isEmpty, claims: _claims, ...location }: DiskLocation,
+  { isEmpty: _isEmpty, isReplicated: _isReplicated, claims: _claims, ...location }: DiskLocation,
   { nodeId, node }: DataSite,
 ): RecordedLocation {
   return { ...location, nodeId, node };

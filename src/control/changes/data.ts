@@ -2,6 +2,7 @@
 
 import { bindsToNode, firstRecord, sharingRemarks } from '../../agent/data/record.js';
 import { HoldfastError } from '../../core/errors.js';
+import { typeOf } from '../../core/names.js';
 import { type Command, limits } from '../../core/state/cluster-state.js';
 import { siteOf, wordsForDisk } from '../../core/state/data-evidence.js';
 import { awaitsMount, dependsOnOthers, presumedOn } from '../../core/state/disk-locations.js';
@@ -34,10 +35,12 @@ export async function refuseOtherData({ checks, state, selfId }: ChangeContext, 
  * @param isOwnGuest it is a guest of this node, so what this node has is its data wherever it starts
  */
 export async function withDiskLocations(
-  { checks, state, selfId }: ChangeContext,
-  command: Addition,
+  context: ChangeContext,
+  given: Addition,
   isOwnGuest = false,
 ): Promise<{ readonly added: Addition; readonly unshared: readonly string[] }> {
+  const { checks, state, selfId } = context;
+  const command = await nearItsData(context, given);
   const located = await checks.locateDisks(command);
   if (located === null) return { added: command, unshared: [] };
   const unshared = sharingRemarks(command, located);
@@ -57,6 +60,16 @@ export async function withDiskLocations(
     return isShared || isHere ? own.filter((each) => each.path === path) : presumedOn(other.nodeId, other.name, path);
   });
   return { added: { ...command, diskLocations: diskLocations.slice(0, limits.diskLocations) }, unshared };
+}
+
+/** Only its first run shows where a service keeps its data, so that takes place on the node which probably has it. */
+async function nearItsData({ drivers, selfId }: ChangeContext, command: Addition): Promise<Addition> {
+  if (command.nodeId !== null || command.unsharedDisks === 'replicated') return command;
+  const declared = await drivers
+    .get(typeOf(command.sid))
+    ?.observer?.declaredData?.(command)
+    .catch(() => ({ mayHaveMore: true }));
+  return declared?.mayHaveMore ? { ...command, nodeId: selfId } : command;
 }
 
 export function refuseUnconfirmedData(sid: string, isConfirmed: boolean): void {

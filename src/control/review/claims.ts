@@ -13,6 +13,7 @@ import {
   type ServiceRecord,
 } from '../../core/state/cluster-state.js';
 import { siteOf } from '../../core/state/data-evidence.js';
+import { noFootprint } from '../../core/state/footprint.js';
 import { recordsClaims } from '../../core/state/needed-version.js';
 import { asConfigured } from '../../core/state/pending-change.js';
 import { mayRun } from '../../core/state/service-states.js';
@@ -94,7 +95,8 @@ async function withOwnClaims(scene: Scene, part: ResourcePart): Promise<ServiceR
   if (part.type === 'resource-set' && !isRedefinition(part)) return resource;
   const driver = drivers.get(typeOf(part.sid));
   if (driver?.claimsOf === undefined) return resource;
-  const located = await checks.locateDisks(resource).catch(() => null);
+  // What only a run shows is claimed by its node, so it is not observed for this.
+  const located = await checks.locateDisks({ footprint: noFootprint, ...resource }).catch(() => null);
   const isHere = selfId !== null && (resource.nodeId ?? selfId) === selfId;
   // The record of its data is about to be made, or describes the old definition.
   const { diskLocations: _locations, lastRun: _run, hasRun: _hasRun, ...fresh } = resource;

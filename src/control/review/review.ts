@@ -11,6 +11,7 @@ import type { ChangeContext } from '../changes/planned-change.js';
 import { findRunning } from './adoption.js';
 import { reviewChannels } from './channels.js';
 import { reviewClaims } from './claims.js';
+import { reviewDifferences } from './differences.js';
 import { reviewDrbd } from './drbd.js';
 import { reviewDevices } from './fence-devices.js';
 import { reviewOptions } from './options.js';
@@ -40,6 +41,7 @@ const checks: readonly ((scene: Scene) => Promise<void>)[] = [
   reviewPolicies,
   reviewVms,
   findRunning,
+  reviewDifferences,
   reviewChannels,
 ];
 

@@ -40,6 +40,8 @@ export interface PlacementNode {
   readonly refusedStarts?: ReadonlyMap<string, string> | undefined;
   /** By resource, why a start here would lose more writes than one on another node. */
   readonly olderReplicas?: ReadonlyMap<string, string> | undefined;
+  /** By resource, how its configuration or its program here differs from what it last ran with. */
+  readonly differences?: ReadonlyMap<string, string> | undefined;
   /** By resource, why its live migration to this node would fail. */
   readonly migrationObstacles?: ReadonlyMap<string, string> | undefined;
   /** By resource, why its live migration from this node would fail. */

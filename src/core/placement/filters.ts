@@ -72,6 +72,7 @@ export const filters = {
   'suspected-network-fault': { ...unproven, test: fault('network', 'suspected') },
   unchecked: { ...unproven, isBrief: true, test: unchecked },
   'older-replica': { scope: 'newcomer', forbidsUpTo: null, test: olderReplica },
+  difference: { scope: 'newcomer', forbidsUpTo: 'optional', test: difference },
   'migration-obstacle': { scope: 'newcomer', forbidsUpTo: 'optional', test: migrationObstacle },
   'failed-migration': { scope: 'newcomer', forbidsUpTo: null, test: failedMigration },
   // The other resource would only have to take the node with the milder objection instead.
@@ -204,6 +205,11 @@ function claim(situation: Situation, { nodeId }: PlacementNode, member: PlacedRe
 /** A move sends the newest data first. */
 function olderReplica({ query }: Situation, node: PlacementNode, { sid }: PlacedResource): Reason | null {
   const text = query.kind === 'start' ? node.olderReplicas?.get(sid) : undefined;
+  return because(text !== undefined && `${node.name} reports for ${sid} that ${text}`);
+}
+
+function difference(_: Situation, node: PlacementNode, { sid }: PlacedResource): Reason | null {
+  const text = node.differences?.get(sid);
   return because(text !== undefined && `${node.name} reports for ${sid} that ${text}`);
 }
 

@@ -14,6 +14,7 @@ import type { Activity } from '../state/activity.js';
 import type { ClusterState, Command } from '../state/cluster-state.js';
 import type { DrbdReport } from '../state/drbd.js';
 import type { Electorate } from '../state/electorate.js';
+import type { Footprint } from '../state/footprint.js';
 import type { Lineage } from '../state/lineage.js';
 import type { NodeLoad, ServiceLoad } from '../state/load.js';
 import type { RebootReport } from './rolling-reboot.js';
@@ -410,6 +411,8 @@ export interface PrecheckedResource {
   readonly definition: string;
   readonly requires: readonly string[];
   readonly after: readonly string[];
+  /** Only for a resource that is being added: what it uses on the asking node. The others compare themselves with that. */
+  readonly footprint?: Footprint;
   /** Only if it keeps running, and gets this health probe. */
   readonly probe?: string;
   readonly probeTimeoutS?: number;
@@ -591,6 +594,8 @@ export interface Obstacle {
   readonly sid: string;
   /** The node is not known to have the resource's data. */
   readonly isAboutData?: true;
+  /** The node differs from the resource's footprint. Unless that prevents its start, `concerns` is `start`. */
+  readonly isDifference?: true;
   /** The cause and the remedy, to follow "because": `its disk /srv/a is missing: mount it`. */
   readonly text: string;
   /** Where the remedy begins in `text`. Absent if it is not marked. */

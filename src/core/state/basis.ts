@@ -34,6 +34,7 @@ const routineTypes: ReadonlySet<Command['type']> = new Set<Command['type']>([
   'service-disks-located',
   'service-drbd-changed',
   'service-found',
+  'service-observed',
   'service-tpm-changed',
   'service-unstored',
   'fence-devices-check',

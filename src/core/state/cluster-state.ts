@@ -11,6 +11,7 @@ import type { RecordedLocation } from './disk-locations.js';
 import type { DrbdClaim, DrbdRecord } from './drbd.js';
 import type { Electorate } from './electorate.js';
 import type { DeviceSettings, FenceDevice, PowerCycle, PowerStep } from './fence-devices.js';
+import type { Footprint } from './footprint.js';
 import { acceptsRestart, isHeldForReboot, type RebootCommand, type RollingReboot } from './rolling-reboot.js';
 import { mayRun, needsFencing, type ServiceState } from './service-states.js';
 import { type ClusterOptions, defaultOptions, type RequestedState, type ResourceSettings } from './settings.js';
@@ -235,6 +236,8 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
   readonly addedIndex: number;
   /** Where the data of its disks is. Absent until a node has recorded that. */
   readonly diskLocations?: readonly RecordedLocation[];
+  /** What it was last seen to use. Absent if that is nothing, and before cluster version 7. */
+  readonly footprint?: Footprint;
   /** What it must have alone (claims.ts). Absent until that is recorded, and before cluster version 7. */
   readonly claims?: readonly Claim[];
   /** Absent unless Holdfast promotes DRBD for it, and until its replicas have been connected. */
@@ -546,6 +549,14 @@ export type SingleCommand =
       readonly expectUid: number;
       readonly diskLocations: readonly RecordedLocation[];
     }
+  /** The resource's node records what it has seen it use, and what is behind those paths. Refused like the last one. */
+  | {
+      readonly type: 'service-observed';
+      readonly sid: string;
+      readonly expectUid: number;
+      readonly footprint: Footprint;
+      readonly diskLocations: readonly RecordedLocation[];
+    }
   /** The resource's node records what it claims, even if that conflicts. Refused if it has changed state since `expectUid`. */
   | {
       readonly type: 'service-claims-changed';
@@ -702,6 +713,8 @@ export const limits = {
   diskLocations: 256,
   /** Disks below one of them that are recorded. */
   backends: 16,
+  /** Traits in the footprint of one resource. */
+  traits: 256,
   /** Claims of one resource, and the parents of each. */
   claims: 1_024,
   claimParents: 64,

@@ -19,6 +19,7 @@ import {
   type Sameness,
   volumeIn,
 } from './disk-locations.js';
+import { unobservedPath } from './footprint.js';
 
 /** The node that has looked for the data. */
 export interface DataSite {
@@ -56,8 +57,9 @@ export function doubtsAbout(owner: DiskOwner, located: LocatedDisks, site: DataS
     if (found === null) {
       // The driver reports a missing disk, but it would advise mounting one that no other node can have.
       if (recorded.nodeId !== site.nodeId && isPrivate(recorded, owner)) return { kind: 'different', recorded, found };
-      // A missing directory may simply be created, as libvirt does for a TPM.
-      return isDirectory(recorded) && !isPresumed(recorded) ? { kind: 'missing', recorded, found } : [];
+      // A missing directory may simply be created, as libvirt does for a TPM, and so may the file of a service.
+      const mayBeCreated = isDirectory(recorded) || owner.footprint !== undefined;
+      return mayBeCreated && !isPresumed(recorded) ? { kind: 'missing', recorded, found } : [];
     }
     const kind = compareLocations(recorded, found, site.nodeId, owner);
     return kind === 'same' ? [] : { kind, recorded, found };
@@ -119,6 +121,7 @@ export function unlocatedRefusal({ unsharedDisks }: DiskOwner, { message }: Erro
 // ---- words ----
 
 export function wordsForDisk(location: Pick<DiskLocation, 'path' | 'content'>): string {
+  if (location.path === unobservedPath) return 'its data';
   const volume = volumeIn(location.path);
   if (volume !== null) return `its volume ${volume}`;
   const what = location.content ? 'backing file' : isDirectory(location) ? 'directory' : 'disk';
@@ -137,11 +140,18 @@ export function remedyForUnknown(sid: string): string {
   return `if all nodes have the same data there, run ${trustCommand(sid)}`;
 }
 
+/** @param storage of the entry for `unobservedPath`, which has the reason there */
+export function unobservedProblem(sid: string, { storage }: DiskLocation, effect = ''): Problem {
+  const remedy = `if it has none, or all nodes have the same, run ${trustCommand(sid)}`;
+  return problem(`it is unknown where it keeps its data (${storage})${effect}`, remedy);
+}
+
 /**
  * Names the path and the command that settles the doubt, as a clause about the resource.
  * @param effect what follows from it, such as `, so it would…`
  */
 export function problemOf(doubt: DataDoubt, owner: DiskOwner, site: DataSite, effect = ''): Problem {
+  if (doubt.found?.path === unobservedPath) return unobservedProblem(owner.sid, doubt.found, effect);
   const [cause, remedy] = wordsFor(doubt, owner, site);
   return problem(`${cause}${effect}`, remedy);
 }
@@ -162,8 +172,10 @@ function wordsFor(doubt: DataDoubt, owner: DiskOwner, site: DataSite): readonly 
       `${site.node} would start it without ${disk}`,
       `give it the same image and ${typeOf(owner.sid) === 'ct' ? '.nspawn file' : 'mounts'} as on ${recorded.node}, or, ${accept}`,
     ];
-  if (kind === 'missing')
-    return [`${disk} is missing on ${site.node} (it was on ${recorded.storage})`, `mount or restore it, or, ${accept}`];
+  if (kind === 'missing') {
+    const remedy = volumeIn(recorded.path) === null ? 'mount or restore it' : `create it as on ${recorded.node}`;
+    return [`${disk} is missing on ${site.node} (it was on ${recorded.storage})`, `${remedy}, or, ${accept}`];
+  }
   // An anonymous volume has no other record.
   if (isPresumed(recorded) && volumeIn(recorded.path) !== null)
     return [`${disk} is not shared (${recorded.node} has it on its own storage)`, remedyForUnshared(owner.sid)];

@@ -4,6 +4,7 @@
  */
 
 import type { Claim } from './claim-index.js';
+import type { Footprint } from './footprint.js';
 import type { CommonSettings } from './settings.js';
 
 /**
@@ -44,6 +45,8 @@ export interface DiskLocation {
   readonly content?: FileContent;
   /** An empty directory on the root file system. This is not recorded. */
   readonly isEmpty?: true;
+  /** It is on a file system that another resource mounts, and of which any copy will do. This is not recorded. */
+  readonly isReplicated?: true;
   /** What the resource claims by writing to it. That has a record of its own. Absent if it may be shared. */
   readonly claims?: readonly Claim[];
 }
@@ -55,7 +58,7 @@ export interface FileContent {
   readonly inode: string;
 }
 
-export interface RecordedLocation extends Omit<DiskLocation, 'isEmpty' | 'claims'> {
+export interface RecordedLocation extends Omit<DiskLocation, 'isEmpty' | 'isReplicated' | 'claims'> {
   readonly nodeId: number;
   readonly node: string;
 }
@@ -64,6 +67,7 @@ export interface RecordedLocation extends Omit<DiskLocation, 'isEmpty' | 'claims
 export interface DiskOwner extends Partial<Pick<CommonSettings, 'unsharedDisks' | 'requires' | 'after'>> {
   readonly sid: string;
   readonly diskLocations?: readonly RecordedLocation[];
+  readonly footprint?: Footprint;
   readonly hasRun?: true;
   readonly lastRun?: { readonly nodeId: number };
 }
@@ -133,6 +137,7 @@ export function compareLocations(
   nodeId: number | null,
   owner: DiskOwner,
 ): Sameness {
+  if (found.isReplicated && recorded.kind !== 'root') return 'same';
   if (recorded.content?.digest && found.content) {
     if (found.content.digest === '') return 'unread';
     return recorded.content.digest === found.content.digest ? 'same' : 'different';

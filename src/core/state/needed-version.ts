@@ -12,7 +12,10 @@ export const newerSettings = Object.entries(resourceSettings).filter(([, { since
 export const newerOptions = Object.entries(clusterOptions).filter(([, { since }]) => since > 1);
 
 /** The version that introduced each command that `oldestVersion` lacks. */
-const commandsSince: Readonly<Partial<Record<Command['type'], number>>> = { 'service-claims-changed': 7 };
+const commandsSince: Readonly<Partial<Record<Command['type'], number>>> = {
+  'service-claims-changed': 7,
+  'service-observed': 7,
+};
 
 /** A log from before version 3 does not record its version. */
 export function versionOfState({ clusterVersion = 1 }: ClusterState): number {
@@ -25,6 +28,8 @@ function from(version: number): (state: ClusterState) => boolean {
 
 /** A `ServiceRecord` may have `claims`. */
 export const recordsClaims = from(7);
+/** A `ServiceRecord` may have a `footprint`. */
+export const recordsFootprints = from(7);
 
 // These are for entries from before `oldestVersion`, which have to give the same state as they did.
 

@@ -34,6 +34,7 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   // The resource's node requests this, as it does for a changed definition.
   'service-disks-located': 'user',
   'service-claims-changed': 'user',
+  'service-observed': 'user',
   'service-tpm-changed': 'user',
   'service-unstored': 'user',
   'service-drbd-changed': 'user',

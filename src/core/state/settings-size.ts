@@ -104,12 +104,13 @@ function sizeOfPolicies({ rules, groups, fenceDevices = {} }: ClusterState): num
 }
 
 type Sized = Pick<ResourceSettings, 'parameters' | 'definition' | 'probe' | 'comment' | 'requires' | 'after'> &
-  Pick<ServiceRecord, 'diskLocations' | 'claims' | 'tpm' | 'pendingChange'>;
+  Pick<ServiceRecord, 'diskLocations' | 'footprint' | 'claims' | 'tpm' | 'pendingChange'>;
 
 export function sizeOfResource(resource: Sized): number {
-  const { parameters, definition, probe, comment, requires, after, diskLocations, tpm } = resource;
+  const { parameters, definition, probe, comment, requires, after, diskLocations, footprint, tpm } = resource;
   return (
     (diskLocations === undefined ? 0 : JSON.stringify(diskLocations).length) +
+    (footprint === undefined ? 0 : JSON.stringify(footprint).length) +
     sizeOfClaims(resource) +
     sizeOfClaims(resource.pendingChange ?? {}) +
     sizeOfParameters(parameters) +

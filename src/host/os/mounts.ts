@@ -47,6 +47,16 @@ export function mountOf(path: string, mounts: readonly Mount[]): Mount | undefin
   );
 }
 
+/** Returns a function that finds the mount point above a path, in a time that does not grow with the table. */
+export async function readMountPoints(): Promise<(path: string) => string> {
+  const points = new Set((await readMounts()).map(({ point }) => point));
+  return (path) => {
+    let point = path;
+    while (point !== '' && !points.has(point)) point = point.slice(0, Math.max(0, point.lastIndexOf('/')));
+    return point || '/';
+  };
+}
+
 /** After an error, ext4 on newer kernels refuses writes but stays `rw`, and adds `emergency_ro`. */
 export function isReadOnly({ options }: Mount): boolean {
   return options.includes('ro') || options.includes('emergency_ro');

@@ -60,6 +60,11 @@ function standardError({ stderr }: ProcessOutput): string {
   return stderr.trim().replace(/\s+/g, ' ').slice(-longestMessage);
 }
 
+/** The `explain` for a failure that every user may read, of a program whose output may have secrets. */
+export function unquoted(): string {
+  return '';
+}
+
 export function noAnswer(timeoutMs: number): string {
   return `no answer within ${timeoutMs / 1_000} s`;
 }

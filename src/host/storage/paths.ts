@@ -53,7 +53,11 @@ export async function inspectPath(name: string, inspections: Inspections, root: 
   };
   if (!isPlainPath(name)) return { ...blank, type: 'unknown' };
   const program = ['sh', '-c', script, join(root, 'proc/self/mountinfo')];
-  const end = await inspections.run('check:locations', program, [name]).catch((error: Error) => error);
+  const inspect = () => inspections.run('check:locations', program, [name]).catch((error: Error) => error);
+  const first = await inspect();
+  // A busy systemd may fail to run it, which says nothing about the path.
+  const isLost = !(first instanceof NoAnswer) && (first instanceof Error || first.stdout === '');
+  const end = isLost ? await inspect() : first;
   if (end instanceof NoAnswer) {
     return { ...blank, type: 'hangs', mount: mountOf(name, await readMounts(root).catch(() => [])) };
   }

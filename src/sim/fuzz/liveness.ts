@@ -141,7 +141,7 @@ export class Settling {
       if (maintenance && !isHeldForReboot(state, nodeId))
         commands.push({ type: 'node-maintenance', nodeId, enabled: false });
     }
-    for (const sid of this.#world.resources.disks.sids) {
+    for (const sid of [...this.#world.resources.disks.sids, ...this.#world.resources.disks.services.habits.keys()]) {
       const { unsharedDisks, removing } = state.services[sid] ?? {};
       const isBarred = ({ nodeId }: SimNode): boolean => lacksData(state, this.#world.resources.disks, sid, nodeId);
       if (unsharedDisks === 'refuse' && !removing && this.#world.nodes.some(isBarred))

@@ -115,7 +115,10 @@ class FuzzRun {
       hasChecks:
         namesSanDisk(JSON.stringify(plan.faults)) ||
         Object.values(plan.trials?.traits ?? {}).some((each) => each.refusesMigration || each.unmigratableToId) ||
-        plan.faults.some(({ fault }) => fault.kind === 'disk-location' || (fault.kind === 'unfit' && fault.isReported)),
+        plan.faults.some(
+          ({ fault }) =>
+            ['disk-location', 'service'].includes(fault.kind) || (fault.kind === 'unfit' && fault.isReported),
+        ),
       hasEdits: plan.faults.some(({ fault }) => fault.kind === 'edit-definition'),
       drbd: plan.drbd,
       monitorsHealth: plan.hasSupplies ?? false,

@@ -33,6 +33,7 @@ import { PlacementChecker, rulesInForce } from './rules/placement.js';
 import { ResetChecker } from './rules/resets.js';
 import { RestartChecker } from './rules/restarts.js';
 import { RebootChecker } from './rules/rolling-reboot.js';
+import { ServiceChecker } from './rules/services.js';
 import { checkStopTime } from './rules/stop-times.js';
 import { StopChecker } from './rules/stops.js';
 import { TargetChecker } from './rules/targets.js';
@@ -79,6 +80,7 @@ export class Checker {
   readonly #stops: StopChecker;
   readonly #targets: TargetChecker;
   readonly #data: DataChecker;
+  readonly #services: ServiceChecker;
   readonly #claims: ClaimChecker;
   readonly #keptCopies: KeptCopyChecker;
   readonly #restarts: RestartChecker;
@@ -126,6 +128,7 @@ export class Checker {
     this.#evacuations = new EvacuationChecker(world, verdict);
     this.#doubleRuns = new DoubleRunChecker(world, conditions, verdict, incidents, (sid) => this.pleasOf(sid));
     this.#data = new DataChecker(world, verdict, (sid) => this.pleasOf(sid));
+    this.#services = new ServiceChecker(world, verdict, (sid) => this.pleasOf(sid));
     this.#claims = new ClaimChecker(world, verdict, (sid) => this.pleasOf(sid));
     this.#keptCopies = new KeptCopyChecker(world, verdict, (sid) => this.pleasOf(sid));
     this.#restarts = new RestartChecker(world, conditions, verdict, incidents);
@@ -224,6 +227,7 @@ export class Checker {
     this.#doubleRuns.noteCommit(entry);
     this.power.noteCommit(entry);
     this.#data.noteCommit(entry);
+    this.#services.noteCommit(entry);
     this.#claims.noteCommit(entry);
     this.#resets.noteCommit(entry);
     this.#keptCopies.noteCommit(entry);
@@ -270,6 +274,7 @@ export class Checker {
     this.workloads.noteTruth(change);
     this.#doubleRuns.noteTruth(change);
     this.#data.noteTruth(change);
+    this.#services.noteTruth(change);
     this.#claims.noteTruth(change);
     this.#restarts.noteTruth(change);
     if (runs) return;

@@ -247,6 +247,7 @@ export class AgentWiring {
       self: () => ({ selfId: nodeId, isWitness: this.#host.options.isWitness === true }),
       services: () => this.#host.agent?.node.log.committed.services ?? {},
       check: async (resource) => (await this.#host.agent?.checks.of(resource)) ?? [],
+      compare: async (resource, depth) => (await this.#host.agent?.checks.differencesFrom(resource, depth)) ?? [],
     });
     const examine = async (question: HostQuestion) => {
       this.#world.settle();

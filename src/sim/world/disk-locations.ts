@@ -2,6 +2,7 @@
 
 import type { DiskLocation, LocatedDisks, RecordedLocation } from '../../core/state/disk-locations.js';
 import type { ResourceDefinition } from '../../ports/resource-driver.js';
+import { SimServices } from './services.js';
 
 interface Place extends Omit<DiskLocation, 'path'> {
   /** The data that every node finds there. Absent if each has its own. */
@@ -38,6 +39,8 @@ const usual: NodeDisks = { disk: 'nfs', base: 'base' };
 export class SimDiskLocations {
   /** By sid and node id. A resource without an entry has no disks. */
   readonly #disks = new Map<string, Map<number, NodeDisks>>();
+  /** The resources whose definitions name no disk. */
+  readonly services = new SimServices();
   /** The resources that a user has started by hand since the checker last asked. */
   readonly startedByHand = new Set<string>();
 

@@ -534,6 +534,7 @@ export class SimNode implements Machine {
     if (!runs && resources.secondCopies.get(sid) === this.bootId) resources.secondCopies.delete(sid);
     if (runs) this.#selfResets.cleanedMs.delete(sid);
     if (runs) invariants.begins(sid, this);
+    if (runs) resources.disks.services.noteStart(sid, this.nodeId, timeline.nowMs);
     onTruth({ atMs: timeline.nowMs, sid, node: this.name, nodeId: this.nodeId, runs, why });
     // Containers are systemd units, and systemd reports their changes. For a VM, the driver reports only a start.
     const process = this.#process;

@@ -4,6 +4,8 @@ import type { MigrationBlocker } from '../../core/migration-blocker.js';
 import type { MigrationLinks } from '../../core/migration-links.js';
 import type { Failpoint } from '../../core/protocol/bugs.js';
 import type { Claim } from '../../core/state/claim-index.js';
+import type { LocatedDisks } from '../../core/state/disk-locations.js';
+import type { Observer } from '../../ports/observer.js';
 import type {
   MoveWatch,
   OperationResult,
@@ -360,12 +362,24 @@ class SimDriver implements ResourceDriver {
     };
     this.locateDisks = async (resource) => {
       world.settle();
-      return SimSan.usesIt(resource) ? SimSan.locate(resource) : resources.disks.locate(resource, nodeId);
+      return this.#locate(resource);
     };
   }
 
+  /** Observing costs turns of the event loop, so only a world with such services has it. */
+  get observer(): Observer | undefined {
+    const { services } = this.#world.resources.disks;
+    return this.type === 'ct' && services.habits.size > 0 ? services.observerOn(this.#world) : undefined;
+  }
+
+  #locate(resource: ResourceDefinition): LocatedDisks {
+    const { disks } = this.#world.resources;
+    if (disks.services.habits.has(resource.sid)) return disks.services.locate(resource);
+    return SimSan.usesIt(resource) ? SimSan.locate(resource) : disks.locate(resource, this.#world.nodeId);
+  }
+
   hasDisks(resource: ResourceDefinition): boolean {
-    return SimSan.usesIt(resource) || this.#world.resources.disks.locate(resource, this.#world.nodeId).size > 0;
+    return SimSan.usesIt(resource) || this.#locate(resource).size > 0;
   }
 
   async validate(): Promise<void> {}
@@ -412,6 +426,18 @@ class SimDriver implements ResourceDriver {
     if (operation === 'start' && this.type === 'vm' && resources.isUnfit(resource.sid, nodeId))
       this.#refusedStarts.add(resource.sid);
     if (operation === 'start' && !this.#world.isRunning(resource.sid)) resources.san.noteStart(resource);
+    const { services } = resources.disks;
+    if (
+      operation === 'stop' &&
+      services.hasOpened(resource.sid, nodeId, timeline.nowMs) &&
+      this.#world.isRunning(resource.sid)
+    )
+      services.stops.set(resource.sid, {
+        nodeId,
+        uid: Reflect.get(resource, 'uid'),
+        atMs: timeline.nowMs,
+        isAgentAlive: this.#world.isAlive,
+      });
     const plain = this.#run(operation, resource, timeoutMs);
     const result = resources.supervisor.lastCrashMs.has(resource.sid)
       ? plain.then((found) => resources.supervisor.read(this.#world, resource.sid, operation, found))

@@ -13,6 +13,7 @@ import { conflictWarnings } from '../claims.js';
 import { shutdownWarnings } from '../cluster-shutdown.js';
 import { confWarning, keyWarning } from '../corosync-files.js';
 import { dataWarnings } from '../data.js';
+import { differenceWarnings } from '../differences.js';
 import { drbdStatus, drbdWarnings } from '../drbd.js';
 import { duplicateWarnings } from '../duplicates.js';
 import { exposureOf } from '../encryption.js';
@@ -127,6 +128,7 @@ export const warningTable = {
   'drbd-down': { about: 'services', level: 'problem', title: 'DRBD cannot provide the data of {resources}', find: drbd(true), limit: inStatus, notify: notices.drbdDown, explains: ['resource-down'] },
   'drbd-degraded': { about: 'services', level: 'warning', title: 'DRBD is degraded for {resources}', find: drbd(false), limit: inStatus, notify: notices.drbdDegraded },
   'data-unproved': { about: 'services', level: 'warning', title: 'Some nodes are not known to have the data of a resource', find: inCluster((cluster, { node }) => dataWarnings(node.log.committed, cluster)), limit: inCheck, notify: lasting() },
+  'nodes-differ': { about: 'services', level: 'warning', title: 'Some nodes differ from the one that runs {resources}', find: inCluster(differenceWarnings), limit: inCheck, notify: { ...lasting(), since: 7 } },
   'storage-unmonitored': { about: 'services', level: 'warning', title: '{node} does not monitor all VM storage', find: ({ unwatched }) => unwatched && { ...unwatched, isLocal: true }, notify: lastingOnNode() },
   'monitors-overdue': { about: 'services', level: 'warning', title: '{node} detects crashes late', find: inCluster(resources.overdueWarnings), notify: lastingOnNode() },
   'migration-refused': { about: 'moves', level: 'warning', title: '{resources} cannot be live-migrated', find: inCluster(resources.refusalWarnings), limit: inCheck, notify: noLoss },

@@ -69,6 +69,9 @@ export function placementNodes(
           each.concerns === 'start' && each.isAboutData ? [[each.sid, each.text]] : [],
         ),
       ),
+      differences: new Map(
+        report?.obstacles.flatMap((each) => (each.isDifference && !each.prevents ? [[each.sid, each.text]] : [])),
+      ),
       migrationObstacles: new Map([...concerning('migration'), ...withoutRoute(input, report)]),
       // The leader has its own record of the migrations that have really failed.
       migrationRefusals: new Map(

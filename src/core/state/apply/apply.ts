@@ -58,6 +58,7 @@ import {
   noteFound,
   recordClaims,
   recordDisks,
+  recordFootprint,
   recordTpm,
   requestProbes,
 } from './services.js';
@@ -226,6 +227,8 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
       return changeReplicas(state, command, index);
     case 'service-disks-located':
       return recordDisks(state, command);
+    case 'service-observed':
+      return recordFootprint(state, command);
     case 'service-claims-changed':
       return recordClaims(state, command);
     case 'service-probe':

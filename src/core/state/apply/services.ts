@@ -251,6 +251,10 @@ export function recordDisks(state: ClusterState, command: Command & { type: 'ser
   return record(state, command, { diskLocations: command.diskLocations });
 }
 
+export function recordFootprint(state: ClusterState, command: Command & { type: 'service-observed' }): ApplyResult {
+  return record(state, command, { footprint: command.footprint, diskLocations: command.diskLocations });
+}
+
 export function recordClaims(state: ClusterState, command: Command & { type: 'service-claims-changed' }): ApplyResult {
   return record(state, command, { claims: command.claims });
 }
@@ -258,7 +262,7 @@ export function recordClaims(state: ClusterState, command: Command & { type: 'se
 function record(
   state: ClusterState,
   { sid, expectUid }: { readonly sid: string; readonly expectUid: number },
-  found: Pick<ServiceRecord, 'diskLocations' | 'claims'>,
+  found: Pick<ServiceRecord, 'diskLocations' | 'footprint' | 'claims'>,
 ): ApplyResult {
   const service = state.services[sid];
   if (service === undefined) return noSuchResource(sid);

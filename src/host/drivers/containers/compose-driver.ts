@@ -7,12 +7,14 @@
 
 import { isAbsolute, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../../core/errors.js';
 import type { SupervisedRestarts } from '../../../core/lrm/evidence.js';
 import { problem } from '../../../core/problem.js';
 import type { Claim } from '../../../core/state/claim-index.js';
-import { dependsOnOthers, type LocatedDisks } from '../../../core/state/disk-locations.js';
+import { dependsOnOthers, type LocatedDisks, volumeIn } from '../../../core/state/disk-locations.js';
 import type { Finding } from '../../../ports/finding.js';
+import { knownDataOf, type ObservedResource, type Observer } from '../../../ports/observer.js';
 import {
   type DriverOutcome,
   isAssigned,
@@ -22,13 +24,17 @@ import {
   type ResourceDriver,
   type ResourceOperation,
 } from '../../../ports/resource-driver.js';
-import type { CommandRunner } from '../../os/process.js';
-import { carryOut, nameOf, running, stopped, unable, unclear } from '../outcomes.js';
+import { carryOut, nameOf, running, seeOutputOf, stopped, unable, unclear } from '../outcomes.js';
 import { RestartCounts } from '../restart-counts.js';
 import { TimeNotes } from '../time-notes.js';
-import { bringUp, type ComposeCall, composeLabels, dataOf, type Project, resolveProject } from './compose.js';
-import type { ContainerDisks } from './container-data.js';
-import type { Container, Docker } from './docker.js';
+import { bringUp, type ComposeCall, ComposeError, composeLabels, failureOf, resolveProject } from './compose.js';
+import { adoptionRemedy, changeAtNextStart, dataLeftBehind } from './compose-adoption.js';
+import { ComposeObserver } from './compose-observer.js';
+import { createdVolumesOf, type Project, servicesOf } from './compose-project.js';
+import type { Container } from './container.js';
+import { dataIn, withoutSlash } from './container-data.js';
+import type { ContainerHost } from './container-host.js';
+import { HealthChecks } from './health-checks.js';
 import { endOf, faultOf, serviceContainers } from './project-health.js';
 import { stopContainers } from './stopping.js';
 
@@ -43,12 +49,11 @@ export interface ComposeTimes {
   /** Docker, or an operator's `docker compose up`, gets this long to start a container again. */
   readonly restartMs: number;
   readonly pollMs: number;
+  /** What Compose has said of the files holds for this long. */
+  readonly recentMs: number;
 }
 
-export interface ComposeDriverOptions {
-  readonly docker: Docker;
-  readonly disks: ContainerDisks;
-  readonly run: CommandRunner;
+export interface ComposeDriverOptions extends ContainerHost {
   /** Returns the file that the start guard keeps while the resource may start here. */
   readonly permitOf: (sid: string) => string;
   readonly notesDirectory?: string;
@@ -61,6 +66,7 @@ const defaultTimes: ComposeTimes = {
   settleMs: 10_000,
   restartMs: 5_000,
   pollMs: 250,
+  recentMs: 500,
 };
 /** Docker reports every change. This interval catches missed events. */
 const monitorIntervalMs = 60_000;
@@ -73,7 +79,14 @@ export function projectWorkload(directory: string): string {
 export class ComposeDriver implements ResourceDriver {
   readonly type = 'compose';
   readonly readsFilesAtStart = true;
+  readonly observer: Observer;
   readonly #options: ComposeDriverOptions;
+  readonly #health = new HealthChecks();
+  /** By sid. The parts of one check or start ask one after the other, and each answer takes a program. */
+  readonly #resolved = new Map<
+    string,
+    { readonly call: ComposeCall; readonly project: Project; readonly atMs: number }
+  >();
   readonly #times: ComposeTimes;
   readonly #restarts: RestartCounts;
   /** When a container of each project was last seen to have started. */
@@ -85,6 +98,11 @@ export class ComposeDriver implements ResourceDriver {
     this.#times = { ...defaultTimes, ...options.times };
     this.#restarts = new RestartCounts(options.notesDirectory ?? null, 'container');
     this.#starts = new TimeNotes(options.notesDirectory ?? null, 'compose');
+    const source = {
+      containersOf: async (resource: ObservedResource) => serviceContainers(await this.#containersOf(resource)),
+      projectOf: (resource: ObservedResource) => this.#recentProject(resource),
+    };
+    this.observer = new ComposeObserver(source, options.traits, options.inspector);
   }
 
   async claimsOf(resource: ResourceDefinition): Promise<readonly Claim[]> {
@@ -97,32 +115,31 @@ export class ComposeDriver implements ResourceDriver {
 
   async check(resource: ResourceDefinition): Promise<readonly Finding[]> {
     try {
-      const [{ services }, all] = [await this.#resolve(resource), await this.#containersOf(resource)];
-      const active = serviceContainers(all).flatMap(({ isActive, labels }) =>
-        isActive ? labels[composeLabels.service] : [],
-      );
-      const unlisted = active.find((name = '') => !Object.hasOwn(services, name));
-      if (unlisted === undefined || resource.place !== 'being-added') return [];
-      const remedy = 'set COMPOSE_PROFILES in its .env file, name its files with file=, or stop that service';
-      return [
-        { ...problem(`its running service ${unlisted} would be left out of its next start`, remedy), effect: 'unsafe' },
-      ];
+      const project = await this.#resolve(resource);
+      const foreign = (await this.#foreignContainersOf(resource)).filter(({ isActive }) => isActive);
+      const change = resource.place === 'elsewhere' ? null : changeAtNextStart(project, foreign);
+      if (change !== null) return [{ ...problem(change, adoptionRemedy), effect: 'unsafe' }];
+      await this.#refuseLeavingData(resource, project);
+      return [];
     } catch (error) {
       return [{ text: lastingMessageOf(error), effect: 'cannot-run-yet' }];
     }
   }
 
   async precheck(resource: ResourceDefinition): Promise<Precheck | null> {
-    const message = await this.#resolve(resource).then(() => null, lastingMessageOf);
+    const message = await this.#resolveForStart(resource).then(() => null, lastingMessageOf);
     if (message === null) return null;
     // Where it does not run, its files may be on storage that a requirement mounts.
     const mayAppear = dependsOnOthers(resource) && !this.#running.has(resource.sid);
     return mayAppear ? null : { effect: 'obstacle', problem: message };
   }
 
+  /** While it runs here, or if its files cannot be read, the record says where its data is. */
   async locateDisks(resource: ResourceDefinition): Promise<LocatedDisks> {
-    const project = await this.#resolve(resource).catch(lastingMessageOf);
-    return this.#options.disks.locate('docker', typeof project === 'string' ? null : dataOf(project), resource);
+    const { disks } = this.#options;
+    const project = resource.place === 'here' && resource.footprint ? null : await this.#recentProject(resource);
+    if (project === null) return disks.locate('docker', knownDataOf(resource), resource);
+    return disks.locate('docker', await this.#dataOf(project), resource, createdVolumesOf(project));
   }
 
   onChange(listener: (sid: string) => void): void {
@@ -150,23 +167,80 @@ export class ComposeDriver implements ResourceDriver {
   }
 
   /** Under another name, `docker compose up` by hand would start a second project on the same data. */
-  async #resolve(resource: ResourceDefinition): Promise<Project> {
-    const project = await resolveProject(this.#options.run, callOf(resource));
-    if (project.name === nameOf(resource.sid)) return project;
-    const remedy = `add it as compose:${project.name}, or set COMPOSE_PROJECT_NAME=${nameOf(resource.sid)} in its .env file`;
-    throw new HoldfastError('HF_ARGUMENT', problem(`Compose calls this project ${project.name}`, remedy));
+  async #resolve(resource: ObservedResource): Promise<Project> {
+    const [{ sid }, call] = [resource, callOf(resource)];
+    this.#resolved.delete(sid);
+    const project = await resolveProject(this.#options.run, call);
+    if (project.name !== nameOf(sid)) {
+      const remedy = `add it as compose:${project.name}, or set COMPOSE_PROJECT_NAME=${nameOf(sid)} in its .env file`;
+      throw new HoldfastError('HF_ARGUMENT', problem(`Compose calls this project ${project.name}`, remedy));
+    }
+    this.#resolved.set(sid, { call, project, atMs: performance.now() });
+    return project;
   }
 
-  #containersOf({ sid }: ResourceDefinition): Promise<Container[]> {
+  /** Resolves with null if Compose cannot read its files. */
+  async #recentProject(resource: ObservedResource): Promise<Project | null> {
+    const last = this.#resolved.get(resource.sid);
+    const isRecent = last !== undefined && performance.now() - last.atMs < this.#times.recentMs;
+    if (isRecent && isDeepStrictEqual(last.call, callOf(resource))) return last.project;
+    const project = await this.#resolve(resource).catch(lastingMessageOf);
+    return typeof project === 'string' ? null : project;
+  }
+
+  async #resolveForStart(resource: ResourceDefinition): Promise<Project> {
+    const project = await this.#resolve(resource);
+    await this.#refuseLeavingData(resource, project);
+    return project;
+  }
+
+  /** @throws HF_ARGUMENT if a start would replace containers that were created by hand on other data */
+  async #refuseLeavingData(resource: ResourceDefinition, project: Project): Promise<void> {
+    const left = dataLeftBehind(project, await this.#foreignContainersOf(resource));
+    // Once it has been observed, any other data belongs to an old copy.
+    const isOwn = (path: string) => resource.footprint?.data.some((each) => (volumeIn(each) ?? each) === path) ?? true;
+    if (left === null || !isOwn(left)) return;
+    const remedy = `if you have moved the data, run 'docker compose rm' there; otherwise ${adoptionRemedy}`;
+    throw new HoldfastError(
+      'HF_ARGUMENT',
+      problem(`its containers have their data in ${left}, which a start would not mount`, remedy),
+    );
+  }
+
+  /** An image may declare volumes, as those of databases do. They are known once it has been pulled. */
+  async #dataOf(project: Project): Promise<string[]> {
+    const all = servicesOf(project).map(async ({ name, image, mounts }) => {
+      const declared = (await this.#options.engines.image('docker', image))?.volumes ?? [];
+      const anonymous = declared.filter(
+        (path) => !mounts.some(({ target }) => withoutSlash(target) === withoutSlash(path)),
+      );
+      return dataIn(name, [
+        ...mounts,
+        ...anonymous.map((target) => ({ type: 'volume', source: '', target, isReadOnly: false })),
+      ]);
+    });
+    return [...new Set((await Promise.all(all)).flat())];
+  }
+
+  #containersOf({ sid }: ObservedResource): Promise<Container[]> {
     return this.#options.docker.list({ label: [`${composeLabels.project}=${nameOf(sid)}`] });
+  }
+
+  /** Returns those that Holdfast has not created. */
+  async #foreignContainersOf(resource: ObservedResource): Promise<Container[]> {
+    return serviceContainers(await this.#containersOf(resource)).filter((each) => !isGuarded(each));
   }
 
   async #start(resource: ResourceDefinition, timeoutMs: number): Promise<DriverOutcome> {
     const { run, permitOf } = this.#options;
     const endMs = performance.now() + timeoutMs;
-    const project = await this.#resolve(resource);
+    const project = await this.#resolveForStart(resource);
     const end = await bringUp(run, callOf(resource), project, permitOf(resource.sid), endMs - performance.now());
-    if (end.failure !== null) return { outcome: 'failed', detail: `'docker compose up' has failed (${end.failure})` };
+    if (end.failure !== null) {
+      const detail = `'docker compose up' has failed (${end.failure}): ${seeOutputOf(resource.sid)}`;
+      return { outcome: 'failed', detail, failure: failureOf('up', end) };
+    }
+    this.#health.noteStart(resource.sid);
     // Its containers exist now, so no error may pass for a start that has not begun.
     return this.#settle(resource, endMs).catch(({ message }: Error) => ({ outcome: 'error', detail: message }));
   }
@@ -184,7 +258,7 @@ export class ComposeDriver implements ResourceDriver {
       restarts = total;
       if (performance.now() >= (total === 0 ? Math.min(settledMs, endMs) : settledMs)) {
         await this.#restartsIn(resource, containers);
-        return running;
+        return this.#health.outcomeOf(resource, 'docker', containers);
       }
       if (worst !== undefined && (performance.now() >= endMs || worst.restarts > mostRestartsInStart))
         return { outcome: 'failed', detail: endOf(worst) };
@@ -205,7 +279,10 @@ export class ComposeDriver implements ResourceDriver {
       if (!isActive && !isAssigned(resource)) return stopped('it is not running');
       const containers = serviceContainers(all);
       const fault = await this.#faultIn(await this.#withPolicies(resource, containers));
-      if (fault === null) return { ...running, ...(await this.#restartsIn(resource, containers)) };
+      if (fault === null) {
+        const health = isAssigned(resource) ? this.#health.outcomeOf(resource, 'docker', containers) : running;
+        return health.outcome === 'running' ? { ...health, ...(await this.#restartsIn(resource, containers)) } : health;
+      }
       if (!isExpected || performance.now() >= endMs)
         return isActive ? { outcome: 'failed', detail: fault } : stopped(fault);
     }
@@ -252,7 +329,7 @@ function isGuarded({ labels }: Container): boolean {
 const mostRestartsInStart = 10;
 
 /** @throws HF_ARGUMENT if the definition is invalid */
-function callOf({ sid, agent, parameters }: ResourceDefinition): ComposeCall {
+function callOf({ sid, agent, parameters }: ObservedResource): ComposeCall {
   const refuse = (sentence: string) => new HoldfastError('HF_ARGUMENT', `${sid} ${sentence}`);
   const { directory = '', file, ...others } = parameters;
   const [unknown] = Object.keys(others);
@@ -262,7 +339,7 @@ function callOf({ sid, agent, parameters }: ResourceDefinition): ComposeCall {
   if (unknown !== undefined) throw refuse(`has no parameter ${unknown}: it takes directory and file`);
   if (!isAbsolute(directory))
     throw refuse(`needs the absolute path of its project: add directory=/srv/${nameOf(sid)}, for example`);
-  return { directory: resolve(directory), options: (file?.split(',') ?? []).flatMap((each) => ['--file', each]) };
+  return { directory: resolve(directory), files: file?.split(',') ?? [] };
 }
 
 /** Rethrows an error that says nothing about the project. */
@@ -275,5 +352,6 @@ function lastingMessageOf(error: unknown): string {
 function failure(error: unknown): DriverOutcome {
   const { message } = error as Error;
   const isLasting = error instanceof HoldfastError && (error.code === 'HF_ARGUMENT' || error.code === 'HF_NOT_FOUND');
+  if (error instanceof ComposeError && isLasting) return { ...unable(message), failure: error.failure };
   return isLasting ? unable(message) : unclear(message);
 }

@@ -1,168 +1,110 @@
 /** Finds the storage behind the volumes and bind mounts of containers, for the comparison with the cluster's record. */
 
 import { dirname } from 'node:path';
-import * as z from 'zod';
-import { HoldfastError } from '../../../core/errors.js';
 import { type LocatedDisks, ownStorage, volumeIn, volumePath } from '../../../core/state/disk-locations.js';
-import type { ResourceDefinition } from '../../../ports/resource-driver.js';
-import type { CommandRunner } from '../../os/process.js';
-import { runProgram } from '../../os/programs.js';
+import type { ObservedResource } from '../../../ports/observer.js';
 import {
   entryOf,
   identifyMountSource,
   identityOf,
   isVolatile,
   type LocatedEntry,
-  locateBindSource,
   serverIn,
   unidentified,
 } from '../../storage/locations.js';
 import type { Storage } from '../../storage/storage.js';
 import type { Identity } from '../../storage/volume.js';
+import { locateData } from '../footprints/locations.js';
+import type { Engine, Mount } from './container.js';
+import type { Engines, Volume } from './engines.js';
 
-export type Engine = 'docker' | 'podman';
-
-interface VolumeSettings {
-  readonly driver: string;
-  readonly options: Readonly<Record<string, string>>;
-}
-
-export interface Mount {
-  /** `bind` and `volume` may have data. */
-  readonly type: string;
-  /** A path, or the name of a volume. Empty for an anonymous one. */
-  readonly source: string;
-  readonly target: string;
-  readonly isReadOnly: boolean;
-  /** How the volume is created if it is missing. Default: as a directory on this node. */
-  readonly created?: VolumeSettings;
-}
-
-export interface ContainerData {
-  readonly name: string;
-  /** Empty if it is not known. */
-  readonly image: string;
-  readonly mounts: readonly Mount[];
-}
-
-const volumesSchema = z.array(
-  z.object({
-    Name: z.string(),
-    Driver: z.string(),
-    Mountpoint: z.string(),
-    Options: z.record(z.string(), z.string()).nullish(),
-  }),
-);
-const imagesSchema = z.array(
-  z.object({ Config: z.object({ Volumes: z.record(z.string(), z.unknown()).nullish() }).nullish() }),
-);
+export type VolumeSettings = Pick<Volume, 'driver' | 'options'>;
 
 /** Published files mount these without `:ro`. They describe the host, and are no data. */
 const ofHost = /^\/etc\/(localtime|timezone|machine-id)$/;
-const answerMs = 20_000;
+const logsAndCaches = /^\/(var\/(log|cache)(\/|$)|(var\/)?tmp\/?$)/;
+
+/** False for what every host has, or what does not outlast a boot. */
+export function isOfWorkload({ type, source }: Mount): boolean {
+  return type === 'volume' || (type === 'bind' && !isVolatile(source) && !ofHost.test(source));
+}
+
+/** Returns the paths of the data in these mounts. @param name that of their container, for its anonymous volumes */
+export function dataIn(name: string, mounts: readonly Mount[]): string[] {
+  const isData = ({ source, target, isReadOnly }: Mount) =>
+    !isReadOnly && !logsAndCaches.test(source) && !logsAndCaches.test(target) && !/^(\/var)?\/run(\/|$)/.test(target);
+  return mounts
+    .filter((mount) => isOfWorkload(mount) && isData(mount))
+    .map(({ type, source, target }) =>
+      type === 'bind' ? withoutSlash(source) : volumePath(source || `${name}:${withoutSlash(target)}`),
+    );
+}
+
+export function withoutSlash(path: string): string {
+  return path.replace(/(.)\/+$/, '$1');
+}
+
+/** Returns the device, directory or export that a volume mounts; empty if it is a directory of its engine. */
+export function deviceOf({ options: { device = '', o = '' } }: VolumeSettings): string {
+  return device.startsWith(':') ? (/(?:^|,)addr=([^,]+)/.exec(o)?.[1] ?? '') + device : device;
+}
 
 export class ContainerDisks {
   readonly #storage: Storage;
-  readonly #run: CommandRunner;
+  readonly #engines: Engines;
 
-  constructor(storage: Storage, run: CommandRunner) {
+  constructor(storage: Storage, engines: Engines) {
     this.#storage = storage;
-    this.#run = run;
+    this.#engines = engines;
   }
 
-  /** @param given null if their files cannot be read, in which case it looks for what the cluster has recorded */
+  /** @param created by name, the settings of the volumes that a start would create. Any other is a directory on this node */
   async locate(
     engine: Engine,
-    given: readonly ContainerData[] | null,
-    resource: ResourceDefinition,
+    paths: readonly string[],
+    resource: ObservedResource,
+    created: ReadonlyMap<string, VolumeSettings> = new Map(),
   ): Promise<LocatedDisks> {
-    const { hasRun, diskLocations = [] } = resource;
-    const containers = given ?? diskLocations.map(({ path }) => containerWith(path));
-    const mounts = containers.flatMap((each) => each.mounts).filter(({ isReadOnly }) => !isReadOnly);
-    const binds = new Set(
-      mounts.flatMap(({ type, source }) => (type === 'bind' ? source.replace(/(.)\/+$/, '$1') : [])),
-    );
-    const named = mounts.filter(({ type, source }) => type === 'volume' && source !== '');
+    const { hasRun = false } = resource;
     const entries: LocatedEntry[] = [];
-    for (const source of binds)
-      if (!isVolatile(source) && !ofHost.test(source)) entries.push(await this.#locateBind(source, hasRun));
-    const volumes = await this.#inspectVolumes(engine, named);
-    for (const { source, created } of named)
-      entries.push(
-        entryOf(volumePath(source), await this.#identifyVolume(source, volumes.get(source), created, hasRun)),
-      );
-    for (const container of containers)
-      for (const target of await this.#anonymousIn(engine, container))
-        entries.push(entryOf(volumePath(`${container.name}:${target}`), ownStorage));
+    for (const entry of await locateData(this.#storage, resource, paths))
+      entries.push(entry[1] !== null || hasRun ? entry : await this.#asCreated(entry));
+    const names = paths.flatMap((path) => volumeIn(path) ?? []);
+    // Only the path of an anonymous volume has a colon.
+    const present = await this.#engines.volumes(
+      engine,
+      names.filter((name) => !name.includes(':')),
+    );
+    for (const name of names) {
+      const found = present.find((each) => each.name === name);
+      const identity = name.includes(':') ? ownStorage : await this.#identify(name, found, created.get(name), hasRun);
+      entries.push(entryOf(volumePath(name), identity));
+    }
     return new Map(entries);
   }
 
   /** The engine creates a missing directory. Before the first start, it is known to be local if its parent is. */
-  async #locateBind(source: string, hasRun = false): Promise<LocatedEntry> {
-    if (source.includes('${')) return entryOf(source, unidentified('a path with a variable'));
-    const entry = await locateBindSource(this.#storage, source);
-    if (entry[1] !== null || hasRun) return entry;
-    const parent = await identityOf(await this.#storage.volumeOf(`${dirname(source)}/`));
+  async #asCreated(entry: LocatedEntry): Promise<LocatedEntry> {
+    const parent = await identityOf(await this.#storage.volumeOf(`${dirname(entry[0])}/`));
     return parent?.kind === 'root' && !parent.isEmpty ? entryOf(entry[0], ownStorage) : entry;
   }
 
   /** A volume that exists keeps the settings with which it was created. */
-  async #identifyVolume(
+  async #identify(
     name: string,
-    found: z.output<typeof volumesSchema>[number] | undefined,
-    created: VolumeSettings = { driver: 'local', options: {} },
-    hasRun = false,
+    found: Volume | undefined,
+    created: VolumeSettings | undefined,
+    hasRun: boolean,
   ): Promise<Identity | null> {
-    const { driver, options } = found === undefined ? created : { driver: found.Driver, options: found.Options ?? {} };
-    if (driver !== 'local') return unidentified(`the volume driver ${driver}`);
-    const { type = '', device = '', o = '' } = options;
+    const settings = found ?? created ?? { driver: 'local', options: {} };
+    if (settings.driver !== 'local') return unidentified(`the volume driver ${settings.driver}`);
+    const [device, { type = '', o = '' }] = [deviceOf(settings), settings.options];
     if (type === 'tmpfs') return null;
     if (/^\/[^/]/.test(device))
       return identifyMountSource(this.#storage, device, { name: volumePath(name), type, options: o });
-    const address = device.startsWith(':') ? (/(?:^|,)addr=([^,]+)/.exec(o)?.[1] ?? '') : '';
-    if (device !== '') return serverIn(address + device) ?? unidentified(device);
+    if (device !== '') return serverIn(device) ?? unidentified(device);
     if (found === undefined) return hasRun ? null : ownStorage;
-    const { isEmpty: _, ...identity } = (await identifyMountSource(this.#storage, found.Mountpoint)) ?? ownStorage;
+    const { isEmpty: _, ...identity } = (await identifyMountSource(this.#storage, found.directory)) ?? ownStorage;
     return identity;
   }
-
-  async #inspectVolumes(engine: Engine, mounts: readonly Mount[]) {
-    const present = mounts.length === 0 ? [] : (await this.#ask(engine, 'volume', 'ls', '--quiet')).split('\n');
-    const names = present.filter((name) => mounts.some(({ source }) => source === name));
-    const all =
-      names.length === 0 ? [] : volumesSchema.parse(JSON.parse(await this.#ask(engine, 'volume', 'inspect', ...names)));
-    return new Map(all.map((each) => [each.Name, each]));
-  }
-
-  /** An image may declare volumes, as those of databases do. They are known once it has been pulled. */
-  async #anonymousIn(engine: Engine, { image, mounts }: ContainerData): Promise<string[]> {
-    const own = mounts.flatMap(({ type, source, target }) => (type === 'volume' && source === '' ? target : []));
-    const end = image === '' ? null : await this.#try(engine, ['image', 'inspect', '--', image]);
-    const [found] = end?.failure === null ? imagesSchema.parse(JSON.parse(end.stdout)) : [];
-    const isMounted = (path: string) =>
-      mounts.some(({ target }) => target.replace(/\/+$/, '') === path.replace(/\/+$/, ''));
-    return [...own, ...Object.keys(found?.Config?.Volumes ?? {}).filter((path) => !isMounted(path))];
-  }
-
-  async #ask(engine: Engine, ...args: readonly string[]): Promise<string> {
-    const { failure, stdout } = await this.#try(engine, args);
-    if (failure === null) return stdout;
-    throw new HoldfastError('HF_BUSY', `${engine} cannot list its volumes (${failure}): make sure that it works`);
-  }
-
-  #try(engine: Engine, args: readonly string[]) {
-    return runProgram({ name: engine, file: engine, args, timeoutMs: answerMs, keepBytes: 4 * 1024 * 1024 }, this.#run);
-  }
-}
-
-/** Returns a container whose only data has this recorded path. No volume has a colon in its name. */
-function containerWith(path: string): ContainerData {
-  const volume = volumeIn(path);
-  const [, name = '', target = ''] = /^([^:]*):(.*)$/s.exec(volume ?? '') ?? [];
-  const source = target === '' ? (volume ?? path) : '';
-  return {
-    name,
-    image: '',
-    mounts: [{ type: volume === null ? 'bind' : 'volume', source, target, isReadOnly: false }],
-  };
 }

@@ -8,56 +8,15 @@ import { text } from 'node:stream/consumers';
 import * as z from 'zod';
 import { HoldfastError } from '../../../core/errors.js';
 import type { Systemd } from '../systemd/systemd.js';
-
-const instant = z.string().transform((each) => Math.max(0, Date.parse(each)));
-const labels = z.record(z.string(), z.string());
-
-const containerSchema = z
-  .object({
-    Id: z.string(),
-    Name: z.string(),
-    RestartCount: z.int(),
-    State: z.object({
-      Running: z.boolean(),
-      Restarting: z.boolean(),
-      OOMKilled: z.boolean(),
-      ExitCode: z.int(),
-      StartedAt: instant,
-      FinishedAt: instant,
-    }),
-    Config: z.object({ Labels: labels.nullable(), StopTimeout: z.int().nullish() }),
-    HostConfig: z.object({ RestartPolicy: z.object({ Name: z.string() }), PortBindings: z.looseObject({}).nullish() }),
-  })
-  .transform(({ Id, Name, RestartCount, State, Config, HostConfig }) => ({
-    id: Id,
-    name: Name.replace(/^\//, ''),
-    labels: Config.Labels ?? {},
-    /** Also while it is paused, or waits for a restart by its policy. */
-    isActive: State.Running,
-    isRestarting: State.Restarting,
-    /** By its policy. Any other start resets it. */
-    restarts: RestartCount,
-    policy: HostConfig.RestartPolicy.Name || 'no',
-    hasPorts: Object.keys(HostConfig.PortBindings ?? {}).length > 0,
-    /** Of the last run, until the next one begins. */
-    exitCode: State.ExitCode,
-    lackedMemory: State.OOMKilled,
-    /** Wall clock; 0 for never. */
-    startedMs: State.StartedAt,
-    endedMs: State.FinishedAt,
-    /** From the stop signal until SIGKILL. Negative: no limit. */
-    graceS: Config.StopTimeout ?? 10,
-  }));
-
-export type Container = z.output<typeof containerSchema>;
+import { type Container, containerSchema } from './container.js';
 
 /** The filters of `docker ps`. */
-export type Filters = Readonly<Partial<Record<'label' | 'name', readonly string[]>>>;
+export type Filters = Readonly<Partial<Record<'label' | 'name' | 'status', readonly string[]>>>;
 
 /** The labels of a container, and its `name`. Null: events may have been missed. */
 export type ContainerEvent = Readonly<Record<string, string>> | null;
 
-const eventSchema = z.object({ Actor: z.object({ Attributes: labels }) });
+const eventSchema = z.object({ Actor: z.object({ Attributes: z.record(z.string(), z.string()) }) });
 
 /** Docker has not answered, or has refused. That says nothing about a container. */
 export class DockerError extends Error {}
@@ -88,7 +47,7 @@ export class Docker {
     this.#answerMs = answerMs;
   }
 
-  /** Calls the listener when a container starts or ends, from the next `list` on. */
+  /** Calls the listener when a container starts, ends or changes its health, from the next `list` on. */
   onEvent(listener: (event: ContainerEvent) => void): void {
     this.#listeners.push(listener);
   }
@@ -117,6 +76,10 @@ export class Docker {
     return { fromMs: await read('ActiveExitTimestamp'), toMs: await read('ActiveEnterTimestamp') };
   }
 
+  async start({ id }: Container): Promise<void> {
+    await this.#call('POST', `/containers/${id}/start`, [notModified, notFound]);
+  }
+
   /** Resolves when it has ended. Its restart policy does not start it again. */
   async stop({ id }: Container, graceS: number): Promise<void> {
     await this.#call('POST', `/containers/${id}/stop?t=${graceS}`, [notModified, notFound], graceS * 1_000);
@@ -143,7 +106,8 @@ export class Docker {
         throw new DockerError(`Docker does not answer (${signal.aborted ? 'timeout' : (error.code ?? error.message)})`);
       });
     if (harmless.includes(status)) return null;
-    if (status >= 300) throw new DockerError(`Docker refuses the request: ${answer.trim()}`);
+    if (status >= 300)
+      throw new DockerError(`Docker refuses the request with the status ${status}: see 'journalctl -u docker'`);
     return answer === '' ? null : (JSON.parse(answer) as unknown);
   }
 
@@ -175,7 +139,7 @@ export class Docker {
         tell(null);
       }
     };
-    this.#send('GET', `/events?${query({ type: ['container'], event: ['start', 'die', 'destroy'] })}`)
+    this.#send('GET', `/events?${query({ type: ['container'], event: ['start', 'die', 'destroy', 'health_status'] })}`)
       .then(follow)
       // The monitors find what is missed until the next `list`.
       .catch(() => undefined)

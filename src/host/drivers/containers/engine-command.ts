@@ -1,24 +1,27 @@
-/** Reads from the command line of a unit which containers it runs, and what they mount. */
+/**
+ * Reads from a command line which containers it runs. Docker does not know which unit has asked for a container, so there is no
+ * other source for that. All else about them is asked of the engine.
+ */
 
 import { basename, dirname, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import type { ComposeCall } from './compose.js';
-import type { ContainerData, Engine, Mount } from './container-data.js';
+import { composeLabels } from './compose.js';
+import type { Container, Engine } from './container.js';
 
-/** `endsWithContainer`: the unit ends with any of its containers, which therefore need no restart policy. */
-export type EngineCommand = { readonly endsWithContainer: boolean } & (RunCommand | ComposeCommand);
+export type EngineCommand = NamedCommand | ComposeCommand;
 
-/** Its `name` is empty if the engine chooses one. */
-interface RunCommand extends ContainerData {
-  readonly kind: 'run';
+interface NamedCommand {
+  /** `start` needs containers that exist. */
+  readonly kind: 'run' | 'start';
   readonly engine: Engine;
-  /** Its restart policy. */
-  readonly policy: string;
+  /** None if the engine chooses one. */
+  readonly names: readonly string[];
+  readonly words: readonly string[];
 }
 
 export interface ComposeCommand {
   readonly kind: 'compose';
-  readonly call: ComposeCall;
+  readonly engine: 'docker';
   readonly projectDirectory: string;
   readonly project: string | undefined;
   readonly file: string | undefined;
@@ -26,11 +29,9 @@ export interface ComposeCommand {
   readonly services: readonly string[];
 }
 
+const clients = ['docker', 'podman', 'docker-compose'];
 const text = { type: 'string' } as const;
 const texts = { type: 'string', multiple: true } as const;
-/** The options of `run` that take no value. All others do. */
-const runSwitches =
-  /^(-[ditPq]+|--(rm|rmi|detach|interactive|tty|init|privileged|read-only|replace|quiet|publish-all|no-healthcheck|no-hosts|sig-proxy|oom-kill-disable|env-host|http-proxy|read-only-tmpfs))$/;
 const upOptions = {
   timeout: { ...text, short: 't' },
   scale: texts,
@@ -39,84 +40,67 @@ const upOptions = {
   'wait-timeout': text,
 };
 
-/**
- * Returns null if the words do not run containers with Docker or Podman.
- * @param directory the working directory of the unit
- */
-export function engineCommandIn(words: readonly string[], directory: string): EngineCommand | null {
-  const at = words.findIndex((word) => ['docker', 'podman', 'docker-compose'].includes(basename(word)));
-  const [client, rest] = [basename(words[at] ?? ''), words.slice(at + 1)];
-  if (at < 0) return null;
-  const changed = words.slice(0, at).lastIndexOf('cd');
-  const cwd = changed < 0 ? directory : resolve(directory, words[changed + 1] ?? '');
-  if (client === 'docker-compose') return composeIn(rest, cwd);
-  if (client === 'docker' && rest[0] === 'compose') return composeIn(rest.slice(1), cwd);
-  const run = rest.indexOf('run');
-  return run < 0 ? null : runIn(client === 'docker' ? 'docker' : 'podman', rest.slice(run + 1), cwd);
+/** @param directory the working directory of the command */
+export function engineCommandsIn(words: readonly string[], directory: string): EngineCommand[] {
+  const starts = words.flatMap((word, at) => (clients.includes(basename(word)) ? at : []));
+  return starts.flatMap((at, index) => {
+    const [client, rest] = [basename(words[at] ?? ''), words.slice(at + 1, starts[index + 1])];
+    const changed = words.slice(0, at).lastIndexOf('cd');
+    const cwd = changed < 0 ? directory : resolve(directory, words[changed + 1] ?? '');
+    if (client === 'docker-compose') return composeIn(rest, cwd);
+    if (rest[0] === 'compose') return client === 'docker' ? composeIn(rest.slice(1), cwd) : [];
+    return namedIn(client === 'docker' ? 'docker' : 'podman', rest);
+  });
 }
 
-function composeIn(words: readonly string[], directory: string): EngineCommand | null {
-  const verb = words.indexOf('up');
-  if (verb < 0) return null;
-  const options = words.slice(0, verb);
+function composeIn(words: readonly string[], directory: string): EngineCommand[] {
+  const verb = words.findIndex((word) => word === 'up' || word === 'start');
+  if (verb < 0) return [];
   const known = { file: { ...texts, short: 'f' }, 'project-name': { ...text, short: 'p' }, 'project-directory': text };
-  const { values } = parseArgs({ args: options, options: known, strict: false });
+  const { values } = parseArgs({ args: words.slice(0, verb), options: known, strict: false });
   const [first] = [values.file ?? []].flat();
   const file = typeof first === 'string' ? resolve(directory, first) : undefined;
   const { 'project-name': project, 'project-directory': chosen } = values;
-  return {
+  const command = {
     kind: 'compose',
-    endsWithContainer: words.some((word) => /^--(abort-on-container-exit|exit-code-from)\b/.test(word)),
-    call: { directory, options },
+    engine: 'docker',
     projectDirectory: resolve(directory, typeof chosen === 'string' ? chosen : dirname(file ?? './.')),
     project: typeof project === 'string' ? project : undefined,
     file,
     services: parseArgs({ args: words.slice(verb + 1), options: upOptions, strict: false }).positionals,
-  };
+  } as const;
+  return [command];
 }
 
-function runIn(engine: Engine, words: readonly string[], directory: string): EngineCommand {
-  const options: (readonly [name: string, value: string])[] = [];
-  const rest = [...words];
-  let endsWithContainer = true;
-  // systemd expands a variable to any number of options.
-  while (/^[-$]/.test(rest[0] ?? '')) {
-    const word = rest.shift() ?? '';
-    if (/^(-[itPq]*d[itPq]*|--detach(=true)?)$/.test(word)) endsWithContainer = false;
-    const [, name = word, value] = /^(--[^=]+|-\w)=?(.+)?$/s.exec(word) ?? [];
-    if (!runSwitches.test(word) && !word.startsWith('$')) options.push([name, value ?? rest.shift() ?? '']);
+function namedIn(engine: Engine, all: readonly string[]): EngineCommand[] {
+  const verb = all.findIndex((word) => ['run', 'start', 'exec'].includes(word));
+  const [kind, words] = [all[verb], all.slice(verb + 1)];
+  if (kind === 'start') return [{ kind, engine, names: words.filter((word) => /^\w[\w.-]*$/.test(word)), words }];
+  const name = /(?:^|\0)--name[=\0]([^\0]+)/.exec(words.join('\0'))?.[1];
+  return kind === 'run' ? [{ kind, engine, names: name === undefined ? [] : [name], words }] : [];
+}
+
+/** True only with evidence, because such a container is stopped along with the unit. */
+export function isRunBy(command: EngineCommand, container: Pick<Container, 'name' | 'image' | 'labels'>): boolean {
+  const { name, image, labels } = container;
+  if (command.kind !== 'compose') {
+    // `--name` may also be an option of the container's own program. Podman completes the reference of an image.
+    const namesImage = command.words.some((word) => word.includes('$') || isReferenceTo(word, image));
+    return command.names.includes(name) && (command.kind === 'start' || namesImage);
   }
-  const valuesOf = (...names: readonly string[]) =>
-    options.flatMap(([name, value]) => (names.includes(name) ? value : []));
-  const mounts = [
-    ...valuesOf('-v', '--volume').map((each) => shortMount(each, directory)),
-    ...valuesOf('--mount').map(longMount),
-    ...valuesOf('--tmpfs').map((each) => longMount(`type=tmpfs,target=${each.split(':', 1)[0]}`)),
-  ];
-  const [name = '', policy = 'no'] = [valuesOf('--name').at(-1), valuesOf('--restart').at(-1)];
-  return { kind: 'run', endsWithContainer, engine, policy, name, image: rest[0] ?? '', mounts };
+  // Several units may run parts of one directory.
+  const { projectDirectory, project, file, services } = command;
+  const [firstFile = ''] = labels[composeLabels.files]?.split(',') ?? [];
+  return (
+    labels[composeLabels.directory] === projectDirectory &&
+    // These belong to a resource of the type `compose`.
+    labels[composeLabels.services] === undefined &&
+    (project === undefined || labels[composeLabels.project] === project) &&
+    (file === undefined || resolve(projectDirectory, firstFile) === file) &&
+    (services.length === 0 || services.includes(labels[composeLabels.service] ?? ''))
+  );
 }
 
-/** `[SOURCE:]TARGET[:OPTIONS]` */
-function shortMount(value: string, directory: string): Mount {
-  const [first = '', target, flags = ''] = value.split(':');
-  if (!target?.startsWith('/')) return { type: 'volume', source: '', target: first, isReadOnly: false };
-  const isBind = /^[./$]/.test(first);
-  const source = first.startsWith('.') ? resolve(directory, first) : first;
-  // With Podman's `O`, writes go to an overlay that is discarded.
-  return { type: isBind ? 'bind' : 'volume', source, target, isReadOnly: /(^|,)(ro|O)(,|$)/.test(flags) };
-}
-
-/** `KEY=VALUE,...` */
-function longMount(value: string): Mount {
-  const pairs = value.split(',').map((each) => /^([^=]*)=?(.*)$/s.exec(each)?.slice(1) ?? []);
-  const field = (...keys: readonly string[]) => pairs.find(([key = '']) => keys.includes(key))?.[1];
-  const settings = pairs.flatMap(([key, each = '']) => (key === 'volume-opt' ? [each.split(/=(.*)/s, 2)] : []));
-  return {
-    type: field('type') ?? 'volume',
-    source: field('source', 'src') ?? '',
-    target: field('target', 'destination', 'dst') ?? '',
-    isReadOnly: ['', 'true', '1'].includes(field('readonly', 'ro') ?? 'false'),
-    created: { driver: field('volume-driver') ?? 'local', options: Object.fromEntries(settings) },
-  };
+export function isReferenceTo(word: string, image: string): boolean {
+  return [word, `${word}:latest`].some((each) => `/${image}`.endsWith(`/${each}`));
 }

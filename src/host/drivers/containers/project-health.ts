@@ -1,7 +1,7 @@
 /** Judges from its containers whether a Compose project is running properly. */
 
 import { composeLabels } from './compose.js';
-import type { Container } from './docker.js';
+import type { Container } from './container.js';
 
 /** Leaves out those of `docker compose run`. */
 export function serviceContainers(all: readonly Container[]): Container[] {
@@ -22,11 +22,16 @@ export function faultOf(
     if (container.startedMs === 0) return `its container ${container.name} has not started`;
     if (!isFinishedJob(container, containers)) return endOf(container);
   }
-  const present = new Set(containers.map(({ labels }) => labels[composeLabels.service]));
-  const expected = containers.flatMap(({ labels }) => labels[composeLabels.services]?.split(',') ?? []);
-  const missing = expected.find((service) => !present.has(service));
+  const missing = missingService(containers);
   if (missing !== undefined) return `the container of its service ${missing} was removed`;
   return containers.some(({ isActive }) => isActive) ? null : 'none of its containers is running';
+}
+
+/** Returns a service that Holdfast has created with these containers, and that has none now. */
+export function missingService(containers: readonly Container[]): string | undefined {
+  const present = new Set(containers.map(({ labels }) => labels[composeLabels.service]));
+  const expected = containers.flatMap(({ labels }) => labels[composeLabels.services]?.split(',') ?? []);
+  return expected.find((service) => !present.has(service));
 }
 
 /** A server exits with 0 too, on SIGTERM. It shows by its policy, its ports, or a service that waits for its health. */

@@ -4,7 +4,8 @@ import { list } from '../../../core/text.js';
 import type { DriverOutcome } from '../../../ports/resource-driver.js';
 import { forcedOff, stopped } from '../outcomes.js';
 import { composeLabels } from './compose.js';
-import type { Container, Docker } from './docker.js';
+import type { Container } from './container.js';
+import type { Docker } from './docker.js';
 
 /** The limit for containers whose grace period has none. */
 const longestMs = 3_600_000;

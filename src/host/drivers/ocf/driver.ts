@@ -9,6 +9,7 @@ import type { Claim } from '../../../core/state/claim-index.js';
 import { dependsOnOthers, type LocatedDisks } from '../../../core/state/disk-locations.js';
 import { monitorIntervalOf } from '../../../core/state/settings.js';
 import type { Finding } from '../../../ports/finding.js';
+import { hasKnownData, type ObservedResource } from '../../../ports/observer.js';
 import type {
   AgentDescription,
   DriverOutcome,
@@ -33,6 +34,9 @@ import { agentMessage } from '../../os/program-message.js';
 import { XmlError } from '../../os/xml.js';
 import { Storage } from '../../storage/storage.js';
 import { DBusError } from '../dbus/messages.js';
+import type { HostInspector } from '../footprints/host-inspector.js';
+import { locateData } from '../footprints/locations.js';
+import { seeOutputOf } from '../outcomes.js';
 import type { Systemd } from '../systemd/systemd.js';
 import { findBootUnit } from './boot-units.js';
 import { claimOnAddress, claimsOnParameters } from './claims.js';
@@ -49,6 +53,7 @@ import {
 } from './floating-ip.js';
 import { ChildOperations, maxTimeoutMs, type Operations } from './leftovers.js';
 import { type AgentMetaData, findAction, maxMetaDataBytes, parseMetaData } from './metadata.js';
+import { OcfObserver } from './observer.js';
 import { readSource, remarksOn, remarksOnLevel, remarksOnTimeouts } from './remarks.js';
 import {
   type AgentDirectories,
@@ -76,6 +81,8 @@ export interface OcfDriverOptions {
   readonly storage?: Storage;
   /** Without it, checks do not look for units that start the same daemon. */
   readonly systemd?: Systemd;
+  /** Absent: no daemon has data. `slice` is as in `OcfObserver`. */
+  readonly observation?: { readonly inspector: HostInspector; readonly slice: string | null };
   /** Default: none. */
   readonly clusterNodes?: ClusterNodes;
   /** Receives a message about each child process of an earlier holdfastd that is still running. */
@@ -94,6 +101,7 @@ export class OcfDriver implements ResourceDriver {
     named: (name) => findFullName(this.#directories.ocfRoot, name),
     describe: (agent) => this.#describeAgent(agent),
   };
+  readonly observer: OcfObserver | undefined;
   readonly subnetOf = subnetOf;
   readonly addressOf = addressOf;
   readonly #directories: AgentDirectories;
@@ -117,6 +125,11 @@ export class OcfDriver implements ResourceDriver {
     this.#metaDataTimeoutMs = options.metaDataTimeoutMs ?? 10_000;
     this.#killGraceMs = options.killGraceMs ?? 5000;
     this.#systemd = options.systemd;
+    const { observation } = options;
+    const metaDataOf = ({ agent }: ObservedResource) =>
+      this.metaData(parseAgentName(agent), this.#lastFound.get(agent));
+    const source = { metaDataOf, isRunning: (sid: string) => this.#running.has(sid) };
+    this.observer = observation && new OcfObserver(observation.inspector, source, observation.slice);
     this.#clusterNodes = options.clusterNodes ?? (async () => []);
     this.#storage = options.storage ?? new Storage();
     const report = options.onLeftover ?? (() => undefined);
@@ -167,9 +180,10 @@ export class OcfDriver implements ResourceDriver {
   async precheck(definition: ResourceDefinition, timeoutMs: number): Promise<Precheck | null> {
     const lack = await lackOfInterface(definition);
     if (lack !== null) return { effect: 'obstacle', problem: lack };
-    const { outcome, detail } = await this.#run('monitor', definition, timeoutMs, `precheck:${definition.sid}`).catch(
-      failure,
-    );
+    const result = await this.#run('monitor', definition, timeoutMs, `precheck:${definition.sid}`).catch(failure);
+    // Only the operator who has asked for the change gets this answer.
+    const message = agentMessage(result.failure?.output ?? '', '', definition.parameters);
+    const [{ outcome }, detail] = [result, result.detail.replace(seeOutputOf(definition.sid), () => message)];
     if (outcome === 'running' || outcome === 'stopped' || outcome === 'failed') return null;
     // Some agents fail their probe until a requirement has mounted their files.
     if (outcome === 'unable') return dependsOnOthers(definition) ? null : { effect: 'obstacle', problem: detail };
@@ -177,11 +191,16 @@ export class OcfDriver implements ResourceDriver {
   }
 
   hasDisks(definition: ResourceDefinition): boolean {
-    return mountedPathOf(definition) !== null;
+    return mountedPathOf(definition) !== null || this.#hasObservedData(definition);
   }
 
-  locateDisks(definition: ResourceDefinition): Promise<LocatedDisks> {
-    return locateFileSystem(this.#storage, definition);
+  async locateDisks(definition: ResourceDefinition): Promise<LocatedDisks> {
+    if (!this.#hasObservedData(definition)) return locateFileSystem(this.#storage, definition);
+    return new Map(await locateData(this.#storage, definition));
+  }
+
+  #hasObservedData(definition: ResourceDefinition): boolean {
+    return !definition.agent.endsWith(':Filesystem') && hasKnownData(definition);
   }
 
   async remarks(definition: ResourceDefinition): Promise<readonly string[]> {
@@ -245,7 +264,8 @@ export class OcfDriver implements ResourceDriver {
       killGraceMs: this.#killGraceMs,
       keepBytes: maxMetaDataBytes,
     });
-    if (end.kind !== 'exit' || end.status !== 0) throw refuse(describeEnd(end, this.#metaDataTimeoutMs));
+    if (end.kind !== 'exit' || end.status !== 0)
+      throw refuse(describeEnd(end, this.#metaDataTimeoutMs, agentMessage(end.stderr, end.stdout)));
     if (end.truncated) throw refuse(`it is longer than ${maxMetaDataBytes} bytes`);
     try {
       return parseMetaData(end.stdout);
@@ -313,12 +333,14 @@ export class OcfDriver implements ResourceDriver {
     };
     const classified = await this.#operations.run(queue, request, operation === 'monitor').then(
       (end): DriverOutcome => {
-        const found = classify(operation, name, end, timeoutMs, definition.parameters);
-        if (operation !== 'start' || found.outcome === 'running') return found;
-        const exitStatus = end.kind === 'exit' ? end.status : null;
+        const found = classify(operation, name, end, timeoutMs);
+        const isExpected = found.outcome === 'running' || (found.outcome === 'stopped' && operation !== 'start');
+        if (isExpected) return found;
+        const [exitStatus, output] = [end.kind === 'exit' ? end.status : null, `${end.stdout}\n${end.stderr}`];
         return {
           ...found,
-          failure: { command: `${file.path} start`, exitStatus, output: `${end.stdout}\n${end.stderr}` },
+          ...(output.trim() !== '' && { detail: `${found.detail}: ${seeOutputOf(definition.sid)}` }),
+          failure: { command: `${file.path} ${operation}`, exitStatus, output },
         };
       },
       (error: unknown) => lost(operation, error),
@@ -339,9 +361,8 @@ function classify(
   name: AgentName,
   end: ProcessEnd & ProcessOutput,
   timeoutMs: number,
-  parameters: ResourceDefinition['parameters'],
 ): DriverOutcome {
-  const detail = `${operation} of ${name.full}: ${describeEnd(end, timeoutMs, parameters)}`;
+  const detail = `${operation} of ${name.full}: ${describeEnd(end, timeoutMs)}`;
   switch (end.kind) {
     case 'exit':
       return { outcome: classifyExit(operation, end.status), detail };
@@ -353,12 +374,8 @@ function classify(
   }
 }
 
-function describeEnd(
-  end: ProcessEnd & ProcessOutput,
-  timeoutMs: number,
-  parameters: ResourceDefinition['parameters'] = {},
-): string {
-  const message = agentMessage(end.stderr, end.stdout, parameters);
+/** @param message the words of the agent, if they can have no secret */
+function describeEnd(end: ProcessEnd, timeoutMs: number, message = ''): string {
   const quoted = message === '' ? '' : `: ${message}`;
   switch (end.kind) {
     case 'exit':

@@ -1,6 +1,6 @@
 /**
- * Runs the monitors of OCF resources in a few transient services that last. A service for each monitor would cost
- * several times as much as the monitor itself. Starts and stops get their own, in which the daemons stay.
+ * Runs the monitors of OCF resources, and the scripts that observe services, in a few transient services that last. A service
+ * for each would cost several times as much as the program itself. Starts and stops get their own, in which the daemons stay.
  *
  * Invariant: two operations on a resource never overlap, not even those of two agents. So a shell notes in a file what
  * it is running, and the next agent waits for that.
@@ -13,8 +13,8 @@ import { MonitorShell } from './monitor-shell.js';
 import { exitOf, notStarted, type TransientServices } from './transient-services.js';
 
 const prefix = 'holdfast:monitors:';
-/** A shell that has had no work for this long is ended. Resources are normally monitored more often. */
-const idleMs = 90_000;
+/** A shell that has had no work for this long is ended. Resources are normally monitored and observed more often. */
+const idleMs = 150_000;
 const noOutput = { stdout: '', stderr: '', truncated: false } as const;
 
 /** A monitor that may still be running. */

@@ -15,6 +15,7 @@ import type { Claim } from '../../../core/state/claim-index.js';
 import { limits } from '../../../core/state/cluster-state.js';
 import type { LocatedDisks } from '../../../core/state/disk-locations.js';
 import type { Finding } from '../../../ports/finding.js';
+import { hasKnownData } from '../../../ports/observer.js';
 import {
   type DriverOutcome,
   type OperationResult,
@@ -38,6 +39,7 @@ import { type Part, partsOf } from './parts.js';
 import { Supervision } from './supervision.js';
 import { isSilence, type Systemd, type UnitState } from './systemd.js';
 import { locateMount } from './unit-data.js';
+import type { UnitObserver } from './unit-observer.js';
 import { namesIn, whyStopFailed, workloadOf, workloadRemarks } from './workload.js';
 
 /** Times that tests shorten, milliseconds. */
@@ -67,6 +69,8 @@ export interface UnitDriverOptions {
   readonly run?: CommandRunner;
   /** Absent: the containers of units are not followed. */
   readonly containers?: UnitContainers;
+  /** Absent: no service has data. */
+  readonly observer?: UnitObserver;
   /** Absent: nothing keeps systemd from starting a unit. */
   readonly guard?: Pick<UnitGuard, 'guardsUnits' | 'noteParts'>;
   readonly times?: Partial<UnitTimes>;
@@ -75,6 +79,8 @@ export interface UnitDriverOptions {
 const defaultTimes: UnitTimes = { proveMs: 500, stopAgainMs: 2_000, killedMs: 30_000, answerMs: 1_000 };
 /** systemd signals every change of a unit. This interval catches missed signals. */
 const monitorIntervalMs = 120_000;
+/** Nothing signals the health of a container of Podman. */
+const polledIntervalMs = 10_000;
 /** A monitor operation waits this long for a unit that is being stopped outside Holdfast. */
 const monitorMs = 30_000;
 /** systemd itself restarts many units that have exited. It gets this long to do so. */
@@ -111,6 +117,7 @@ interface StopLimit {
 
 export class UnitDriver implements ResourceDriver {
   readonly type: string = 'unit';
+  readonly observer: UnitObserver | undefined;
   protected readonly systemd: Systemd;
   protected readonly controlGroups: string;
   protected readonly storage: Storage;
@@ -135,6 +142,7 @@ export class UnitDriver implements ResourceDriver {
     this.systemd = systemd;
     this.storage = options.storage ?? new Storage();
     this.#systemdDirectory = options.systemdDirectory ?? '/run/systemd/system';
+    this.observer = existsSync(this.#systemdDirectory) ? options.observer : undefined;
     this.controlGroups = options.controlGroups ?? '/sys/fs/cgroup';
     this.#times = { ...defaultTimes, ...options.times };
     this.#resources = options.resources ?? (() => []);
@@ -160,21 +168,22 @@ export class UnitDriver implements ResourceDriver {
     const obstacle = await this.problemOf(definition);
     if (obstacle !== null) return prevented(obstacle);
     const twice = definition.place === 'elsewhere' && runs(state) ? [runsTwice] : [];
-    const { containers, guard } = this.#options;
-    const ofContainers = (await containers?.findingsOn(await containers.read(definition.sid, unit, state))) ?? [];
+    const { guard } = this.#options;
+    const ofContainers = (await this.observer?.findingsOn(definition, state)) ?? [];
     return [...twice, ...(await bootFindings(this.systemd, unit, guard?.guardsUnits === true)), ...ofContainers];
   }
 
-  hasDisks({ sid, parameters }: ResourceDefinition): boolean {
-    const { unit = nameOf(sid) } = parameters;
-    const mayHaveAny = unit.endsWith('.mount') || this.#options.containers?.mayRunAny(unit) === true;
-    return mayHaveAny && existsSync(this.#systemdDirectory);
+  hasDisks(definition: ResourceDefinition): boolean {
+    const { unit = nameOf(definition.sid) } = definition.parameters;
+    return unit.endsWith('.mount')
+      ? existsSync(this.#systemdDirectory)
+      : this.observer !== undefined && hasKnownData(definition);
   }
 
   async locateDisks(definition: ResourceDefinition): Promise<LocatedDisks> {
-    const [unit, { containers }] = [this.unitOf(definition), this.#options];
-    if (containers === undefined || unit.endsWith('.mount')) return locateMount(this.systemd, this.storage, unit);
-    return containers.locate(await containers.read(definition.sid, unit, await this.systemd.stateOf(unit)), definition);
+    const unit = this.unitOf(definition);
+    if (unit.endsWith('.mount')) return locateMount(this.systemd, this.storage, unit);
+    return (await this.observer?.locateDisks(definition)) ?? new Map();
   }
 
   /** Claims the unit under all its names, and the parts of a wrapper. Two parts of one wrapper do not conflict. */
@@ -245,8 +254,8 @@ export class UnitDriver implements ResourceDriver {
     this.#options.containers?.onChange(listener);
   }
 
-  async monitorIntervalMs(): Promise<number> {
-    return monitorIntervalMs;
+  async monitorIntervalMs({ sid }: ResourceDefinition): Promise<number> {
+    return this.#options.containers?.needsPolling(sid) ? polledIntervalMs : monitorIntervalMs;
   }
 
   async run(
@@ -325,8 +334,14 @@ export class UnitDriver implements ResourceDriver {
     }
     this.#follow(sid, state.path);
     await this.#note(state);
-    const [container] = (await this.#options.containers?.watch(sid, unit, state, runs(state))) ?? [];
-    if (runs(state)) return { ...running, ...(await this.#supervision.restartsOf(unit, state)) };
+    const { containers } = this.#options;
+    if (runs(state)) {
+      const outcome = (await containers?.monitor(definition, unit, state)) ?? running;
+      // Any part of a second copy has to be stopped.
+      if (outcome.outcome !== 'running') return definition.place === 'elsewhere' ? running : outcome;
+      return { ...outcome, ...(await this.#supervision.restartsOf(unit, state)) };
+    }
+    const [container] = (await containers?.leftOver(sid, unit, state)) ?? [];
     this.#running.delete(state.path);
     if (!isSettled(state)) return unclear('systemd is still starting or stopping it');
     const ofParts = await this.#monitorParts(sid, state, endMs, timeoutMs !== undefined);
@@ -430,7 +445,10 @@ export class UnitDriver implements ResourceDriver {
     }
     await this.#note(state);
     // Restarts count from here on.
-    if (runs(state)) return this.#supervision.restartsOf(unit, state).then(() => running);
+    if (runs(state)) {
+      await this.#supervision.restartsOf(unit, state);
+      return (await this.#options.containers?.afterStart(definition, unit, state)) ?? running;
+    }
     this.#running.delete(state.path);
     const { detail, isLasting } = await this.#supervision.endingOf(unit, state);
     const failure = await this.#supervision.failureOf(unit, state);
@@ -542,7 +560,9 @@ export class UnitDriver implements ResourceDriver {
   async #endProcesses(unit: string, endMs: number): Promise<string[]> {
     for (;;) {
       const left = await this.systemd.processes(unit);
-      if (left.length === 0 || performance.now() >= endMs) return left;
+      // Their arguments may be passwords.
+      if (left.length === 0 || performance.now() >= endMs)
+        return left.map((each) => each.replace(/^(\d+ \(\S+) .*/s, '$1)'));
       await this.systemd.kill(unit);
       await sleep(100);
     }
@@ -612,7 +632,7 @@ function counts({ state, isOwn }: Part): boolean {
   return isOwn || isStopping(state) || state.active === 'failed';
 }
 
-function unitsOf({ sid, parameters }: ResourceDefinition): string[] {
+export function unitsOf({ sid, parameters }: ResourceDefinition): string[] {
   if (sid.startsWith('ct:')) return [`systemd-nspawn@${nameOf(sid)}.service`];
   return sid.startsWith('unit:') ? [parameters.unit ?? nameOf(sid)] : [];
 }

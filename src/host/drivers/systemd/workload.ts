@@ -54,9 +54,13 @@ async function commandsOf(systemd: Systemd, state: UnitState, name: string): Pro
 }
 
 /** Returns the words of each start command. Those of a shell are split, and may be several commands. */
-export async function startWordsOf(systemd: Systemd, state: UnitState): Promise<(readonly string[])[]> {
+export async function startWordsOf(
+  systemd: Systemd,
+  state: UnitState,
+  list = 'ExecStart',
+): Promise<(readonly string[])[]> {
   if (!state.id.endsWith('.service') || state.load !== 'loaded') return [];
-  return (await commandsOf(systemd, state, 'ExecStart')).map(({ words }) =>
+  return (await commandsOf(systemd, state, list)).map(({ words }) =>
     launchers.has(basename(words[0] ?? '')) ? words.join(' ').split(/[\s;&|()'"]+/) : words,
   );
 }
@@ -113,6 +117,12 @@ export async function namesIn(systemd: Systemd, state: UnitState, property: stri
   return z.array(z.string()).parse(await systemd.property(state, 'Unit', property));
 }
 
+/** The name of a resource cannot have the `@` of an instance. */
+function additionOf(unit: string): string {
+  const sid = `unit:${unit.replace(/\.\w+$/, '').replace(/[^\w.-]+/g, '-')}`;
+  return /^[\w.-]+$/.test(unit) ? `unit:${unit}` : `'${sid} unit=${unit}'`;
+}
+
 /** Returns what Holdfast cannot see of a loaded unit with these parts, as sentences with a remedy. */
 export async function workloadRemarks(systemd: Systemd, state: UnitState, parts: readonly string[]): Promise<string[]> {
   const { id } = state;
@@ -124,10 +134,14 @@ export async function workloadRemarks(systemd: Systemd, state: UnitState, parts:
     if ((await commandsOf(systemd, state, 'ExecStopPost')).length === 0)
       return [`${what}, and a failed start may leave that running: stop it with ExecStopPost=, ${recipe}`];
     const hasMain = (await systemd.property(state, 'Service', 'Type')) !== 'oneshot';
-    return hasMain ? [] : [`${what}, so a crash goes unnoticed without a health probe: ${recipe}`];
+    return hasMain || workload.client.startsWith('docker')
+      ? []
+      : [`${what}, so a crash goes unnoticed without a health probe: ${recipe}`];
   }
   if (parts.length > 0 && (await isWrapper(systemd, state)))
-    return [`${id} is only a wrapper, and counts as running when its server has crashed: add ${list(parts)} instead`];
+    return [
+      `${id} is only a wrapper, and counts as running when its server has crashed: add ${list(parts.map(additionOf))} instead`,
+    ];
   return [
     `${id} has no main process, so a crash goes unnoticed without a health probe, and only its stop command shows that it has stopped: ${recipe}`,
   ];

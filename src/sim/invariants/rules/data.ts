@@ -7,6 +7,7 @@ import type { TruthChange } from '../../world/options.js';
 import type { World } from '../../world/world.js';
 import type { Pleas } from '../excuses.js';
 import type { Verdict } from '../verdict.js';
+import { differsFromLastRun } from './services.js';
 
 /** True if the node cannot run the resource, or cannot be expected to, for lack of its data. */
 export function lacksData(
@@ -16,6 +17,8 @@ export function lacksData(
   nodeId: number,
 ): boolean {
   const service = state.services[sid];
+  if (service !== undefined && disks?.services.habits.has(sid))
+    return differsFromLastRun(service, disks.services, nodeId);
   if (service === undefined || disks?.has(sid) !== true) return false;
   if (disks.isMissing(sid, nodeId)) return true;
   return service.unsharedDisks === 'refuse' && !disks.matches(sid, nodeId, service.diskLocations ?? []);

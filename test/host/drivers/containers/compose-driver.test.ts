@@ -4,12 +4,10 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import { composeLabels, type Project } from '../../../../src/host/drivers/containers/compose.js';
+import { composeLabels } from '../../../../src/host/drivers/containers/compose.js';
 import { ComposeDriver } from '../../../../src/host/drivers/containers/compose-driver.js';
-import { ContainerDisks } from '../../../../src/host/drivers/containers/container-data.js';
-import { Storage } from '../../../../src/host/storage/storage.js';
 import type { ResourceDefinition } from '../../../../src/ports/resource-driver.js';
-import { FakeDocker } from '../../../fixtures/drivers/fake-docker.js';
+import { FakeDocker, type FakeProject } from '../../../fixtures/drivers/fake-docker.js';
 
 const shop: ResourceDefinition = {
   sid: 'compose:shop',
@@ -18,7 +16,7 @@ const shop: ResourceDefinition = {
   definition: '',
   place: 'here',
 };
-const services: Project['services'] = {
+const services: FakeProject['services'] = {
   db: { image: 'postgres', restart: 'always' },
   migrate: { image: 'shop' },
   web: { image: 'shop', restart: 'unless-stopped', depends_on: { db: {} } },
@@ -30,12 +28,10 @@ async function start(t: Test) {
   fake.ends.set('migrate', 0);
   const newDriver = () =>
     new ComposeDriver({
-      docker: fake.client,
-      disks: new ContainerDisks(new Storage(), fake.run),
-      run: fake.run,
+      ...fake.host,
       permitOf: (sid) => `/run/permits/${sid}`,
       notesDirectory: join(fake.root, 'notes'),
-      times: { proveMs: 0, restartMs: 0, pollMs: 5 },
+      times: { proveMs: 0, restartMs: 0, pollMs: 5, recentMs: 0 },
     });
   return { fake, driver: newDriver(), newDriver };
 }
@@ -54,8 +50,122 @@ t.test('every container keeps its restart policy, and cannot start without the p
   const { fake, driver } = await start(t);
   await driver.run('start', shop);
   const permit = { type: 'bind', source: '/run/permits/compose:shop', bind: { create_host_path: false } };
-  for (const [name, service] of Object.entries(services))
-    t.match(fake.launched?.services[name], { ...service, volumes: [permit] });
+  for (const name of Object.keys(services)) t.match(fake.launched?.services[name], { volumes: [permit] });
+  t.equal(fake.get('shop-db-1').policy, 'always');
+});
+
+t.test('it starts from its own files, however Compose finds them', async (t) => {
+  for (const files of [
+    ['compose.yaml'],
+    ['docker-compose.yml', 'docker-compose.override.yml'],
+    ['compose.yaml', 'prod.yaml'],
+  ]) {
+    const { fake, driver } = await start(t);
+    fake.files = files;
+    t.match(await driver.run('start', shop), { outcome: 'running' });
+    t.same(fake.launched?.files, [...files, '-']);
+  }
+});
+
+t.test(
+  "Compose's words are for root alone, and a public text has the file, the line and the kind of error",
+  async (t) => {
+    const { fake, driver } = await start(t);
+    fake.project = null;
+    fake.complaint = `failed to read /srv/shop/.env: line 3: unexpected character "'" in variable name "s-Tr0ub4dor'"`;
+    const { failure, ...result } = await driver.run('start', shop);
+    const told = [result, await driver.check(shop), await driver.precheck(shop)];
+    for (const each of told) t.match(JSON.stringify(each), '(.env, line 3, unexpected character)');
+    t.notMatch(JSON.stringify(told), 'Tr0ub4dor');
+    t.match(failure?.output, 'Tr0ub4dor');
+    fake.hasCompose = false;
+    t.match(await driver.check(shop), [{ text: /^Compose 2 is not installed/ }]);
+  },
+);
+
+t.test('a project that runs on other mounts than its files give is neither adopted nor replaced', async (t) => {
+  const { fake, driver } = await start(t);
+  const mount = (source: string) => ({ type: 'bind', source, target: '/data', isReadOnly: false });
+  const labels = { [composeLabels.project]: 'shop', [composeLabels.service]: 'db' };
+  const findings = async (running: readonly string[], declared: readonly string[]) => {
+    fake.add('shop-db-1', { labels, mounts: running.map(mount) });
+    fake.project = { name: 'shop', services: { db: { volumes: declared.map(mount) } } };
+    return driver.check({ ...shop, place: 'being-added' });
+  };
+  t.same(await findings(['/srv/records'], ['/srv/records/']), []);
+  t.match(await findings([], ['/srv/records']), [{ effect: 'unsafe', text: /which it lacks now/ }]);
+  t.match(await findings(['/srv/records'], ['/srv/shop/data']), [{ effect: 'unsafe', text: /has \/srv\/records as/ }]);
+  fake.end('shop-db-1', 0);
+  t.match(await driver.run('start', shop), { outcome: 'unable', detail: /their data in \/srv\/records/ });
+  t.equal(fake.launched, null);
+});
+
+t.test("a container's health check counts as the probe", async (t) => {
+  const { fake, driver, newDriver } = await start(t);
+  await driver.run('start', shop);
+  const monitor = (health: string, resource = shop, by = driver) => {
+    fake.get('shop-web-1').health = health;
+    return by.run('monitor', resource);
+  };
+  t.match(await monitor('starting'), { outcome: 'running', awaitsProbe: true });
+  t.match(await monitor('unhealthy'), { outcome: 'running', awaitsProbe: true }, 'it still has time');
+  t.match(await monitor('unhealthy', { ...shop, probeStartS: 0 }), {
+    outcome: 'failed',
+    detail: /shop-web-1 is unhealthy/,
+  });
+  t.match(await monitor('healthy'), { outcome: 'running', awaitsProbe: undefined });
+  t.match(await monitor('unhealthy'), { outcome: 'failed' });
+  t.match(await monitor('unhealthy', { ...shop, probePausedUntilMs: Date.now() + 60_000 }), { outcome: 'running' });
+  const adopted = await monitor('unhealthy', { ...shop, probeStartS: 0 }, newDriver());
+  t.match(adopted, { outcome: 'running', isProbeOverdue: true }, 'a check that has never passed restarts nothing');
+});
+
+t.test('a node must have what Compose does not create', async (t) => {
+  const { fake, driver } = await start(t);
+  const volumes = [fake.root, '/no/rules'].map((source) => ({ type: 'bind', source, target: source, read_only: true }));
+  fake.project = {
+    name: 'shop',
+    services: { web: { volumes } },
+    volumes: { certificates: { name: 'certificates', external: true }, own: { name: 'shop_own' } },
+    networks: { proxy: { name: 'proxy', external: true }, default: { name: 'shop_default' } },
+    secrets: { key: { file: '/no/key' } },
+  };
+  const lacking = async () =>
+    (await driver.observer.differencesFrom(shop, 'urgent', false)).map(({ trait }) => trait.name);
+  t.same(await lacking(), ['/no/rules', '/no/key', 'certificates', 'proxy']);
+  fake.volumes.set('certificates', {});
+  fake.networks.push('proxy');
+  t.same(await lacking(), ['/no/rules', '/no/key']);
+});
+
+t.test('the image that has run follows it, and an older one never returns', async (t) => {
+  const [old, newer] = [
+    { id: 'old', built: '2026-01-01' },
+    { id: 'new', built: '2026-06-01', digest: 'shop@sha256:1' },
+  ];
+  const [owner, standby] = [await start(t), await start(t)];
+  for (const { fake } of [owner, standby]) fake.project = { name: 'shop', services: { web: { image: 'shop' } } };
+  owner.fake.images.set('shop', newer);
+  await owner.driver.run('start', shop);
+  const { data = [], traits = [] } = (await owner.driver.observer.observe(shop, 'urgent')) ?? {};
+  const resource = { ...shop, footprint: { data, traits } };
+  const { observer } = standby.driver;
+  const compare = (hasRunHere = false) => observer.differencesFrom(resource, 'urgent', hasRunHere);
+  standby.fake.images.set('shop', old);
+  const [difference] = await compare();
+  t.match(difference, { found: 'old', supply: 'remote' });
+  await t.rejects(
+    async () => difference && observer.provide?.(resource, difference),
+    /docker pull shop@sha256:1' has failed/,
+  );
+  standby.fake.registry.push(newer);
+  if (difference) await observer.provide?.(resource, difference);
+  t.same([standby.fake.images.get('shop'), await compare()], [newer, []]);
+  standby.fake.images.set('shop', old);
+  t.match(await compare(true), [{ supply: 'local' }], 'another resource has turned the tag back');
+  standby.fake.images.set('shop', { id: 'newest', built: '2026-09-01' });
+  t.same(await compare(true), [], 'an update on its own node');
+  t.match(await compare(), [{ found: 'newest' }]);
 });
 
 t.test('a failed job, a dead server or a removed container is a failure, and is named', async (t) => {
@@ -173,7 +283,7 @@ t.test('a wrong definition or project is refused with a remedy', async (t) => {
   fake.project = { name: 'store', services };
   t.match(await driver.check(shop), [{ effect: 'cannot-run-yet', text: /add it as compose:store/ }]);
   fake.project = null;
-  t.match(await driver.check(shop), [{ effect: 'cannot-run-yet', text: /status 1: no configuration file provided/ }]);
+  t.match(await driver.check(shop), [{ effect: 'cannot-run-yet', text: /\(no configuration file provided\)/ }]);
   t.match(await driver.run('start', shop), { outcome: 'unable' });
 });
 
@@ -187,9 +297,10 @@ t.test('all that it writes to is located, and nothing else', async (t) => {
     { type: 'bind', source: fake.root, target: '/bound' },
     { type: 'bind', source: '/etc/shop', target: '/etc/shop', read_only: true },
     { type: 'bind', source: '/var/run/docker.sock', target: '/docker.sock' },
+    { type: 'bind', source: '/srv/shop/logs', target: '/var/log/nginx' },
     { type: 'bind', source: '/etc/localtime', target: '/etc/localtime' },
   ];
-  fake.imageVolumes.set('postgres', ['/declared', '/bound', '/cache']);
+  fake.images.set('postgres', { id: '1', volumes: ['/declared', '/bound', '/cache'] });
   fake.project = {
     name: 'shop',
     services: { db: { image: 'postgres', volumes, tmpfs: ['/cache'] } },

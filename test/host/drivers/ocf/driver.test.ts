@@ -103,19 +103,26 @@ t.test('an agent that bails out in the middle of a start may leave something run
   t.match(await driver.run('start', definition('refusing')), { outcome: 'unable' });
 });
 
-t.test('the detail names parameters instead of repeating their values', async (t) => {
-  fake.agent('telling', 'echo "login as $OCF_RESKEY_user with $OCF_RESKEY_password failed: line 7" >&2; exit 1');
+t.test('the answer to a precheck names parameters instead of repeating their values', async (t) => {
+  fake.agent('telling', 'echo "login as $OCF_RESKEY_user with $OCF_RESKEY_password failed: line 7" >&2; exit 6');
   const parameters = { user: 'admin', password: 'admin(+secret', key: 'first\nsecond', level: '7' };
-  const { detail } = await driver.run('start', definition('telling', parameters));
-  t.equal(detail, 'start of ocf:test:telling: generic error (1): login as (user) with (password) failed: line 7');
-  fake.agent('lines', 'echo "$OCF_RESKEY_key" >&2; exit 1');
-  t.match(await driver.run('start', definition('lines', parameters)), { detail: /: \(key\)$/ });
+  const problemOf = async (agent: string) =>
+    (await driver.precheck(definition(agent, parameters), patienceMs))?.problem;
+  t.match(await problemOf('telling'), /\(6\): login as \(user\) with \(password\) failed: line 7$/);
+  fake.agent('lines', 'echo "$OCF_RESKEY_key" >&2; exit 6');
+  t.match(await problemOf('lines'), /: \(key\)$/);
 });
 
-t.test('the detail contains the agent’s own message', async (t) => {
-  fake.agent('words', 'echo "ocf-exit-reason:no link on eth7" >&2; echo "INFO: bye" >&2; exit 1');
-  const { detail } = await driver.run('start', definition('words'));
-  t.equal(detail, 'start of ocf:test:words: generic error (1): no link on eth7');
+t.test('the agent’s own message is for root alone, whichever operation has failed', async (t) => {
+  fake.agent('words', 'echo "ocf-exit-reason:wrong password hunter2" >&2; exit 1');
+  for (const operation of ['start', 'stop', 'monitor'] as const) {
+    const { detail, failure } = await driver.run(operation, definition('words'));
+    t.equal(
+      detail,
+      `${operation} of ocf:test:words: generic error (1): see 'holdfast failed-starts ${definition('words').sid}'`,
+    );
+    t.match(failure, { command: ` ${operation}`, exitStatus: 1, output: 'wrong password hunter2' });
+  }
 });
 
 t.test('an agent has its own environment, session and input', async (t) => {
@@ -196,7 +203,8 @@ t.test('a timeout kills the whole group, including grandchildren that ignore SIG
   fake.agent('slow', body);
   const result = await driver.run('start', definition('slow'), 500);
   t.equal(result.outcome, 'error');
-  t.equal(result.detail, 'start of ocf:test:slow: timed out after 0.5 s and was killed: waiting for the device');
+  t.match(result.detail, 'start of ocf:test:slow: timed out after 0.5 s and was killed: see');
+  t.match(result.failure?.output, 'waiting for the device');
   t.ok(result.durationMs >= 500 + killGraceMs, 'it had time to end by itself');
   // Timeout, grace time and a poll take about 1 s. The rest is slack for a busy host.
   t.ok(result.durationMs < 3500, `${result.durationMs} ms`);
@@ -247,13 +255,13 @@ t.test('a daemon that keeps the output open is neither waited for nor killed', a
   const [daemon = 0] = pidsIn('daemon');
   t.teardown(() => process.kill(daemon));
   t.ok(result.durationMs < 3000, `${result.durationMs} ms`);
-  t.match(result.detail, /: started$/, 'output before the exit is not lost');
+  t.match(result.failure?.output, /: started$/m, 'output before the exit is not lost');
   t.ok(isAlive(daemon));
 });
 
 t.test('endless output neither blocks nor fills the memory', async (t) => {
   fake.agent('chatty', 'head -c 20000000 /dev/zero | tr "\\0" x; echo "ERROR: the end" >&2; exit 1');
-  t.match((await driver.run('start', definition('chatty'), patienceMs)).detail, /: the end$/);
+  t.match((await driver.run('start', definition('chatty'), patienceMs)).failure?.output, /: the end$/m);
   const file = fake.script('flood', '#!/bin/sh\nyes >&2 & yes');
   const end = await runProcess({ file, args: [], environment: {}, timeoutMs: 500, killGraceMs, keepBytes: 16_384 });
   t.equal(end.kind, 'timeout');
@@ -353,7 +361,7 @@ t.test('many resources at once', async (t) => {
   const results = await Promise.all(
     names.map((name) => driver.run('start', { ...definition('busy'), sid: `ocf:${name}` })),
   );
-  for (const [i, name] of names.entries()) t.match(results[i]?.detail, new RegExp(`: ${name}$`));
+  for (const [i, name] of names.entries()) t.equal(results[i]?.failure?.output.trim(), name);
 });
 
 t.test('without file descriptors no operation begins, and a timeout still kills the group', async (t) => {

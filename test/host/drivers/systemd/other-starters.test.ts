@@ -6,11 +6,12 @@ import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { composeLabels } from '../../../../src/host/drivers/containers/compose.js';
-import { ContainerDisks } from '../../../../src/host/drivers/containers/container-data.js';
+import { UnitContainerObserver } from '../../../../src/host/drivers/containers/unit-container-observer.js';
 import { UnitContainers } from '../../../../src/host/drivers/containers/unit-containers.js';
 import { Bus } from '../../../../src/host/drivers/dbus/bus.js';
 import { Systemd } from '../../../../src/host/drivers/systemd/systemd.js';
 import { UnitDriver } from '../../../../src/host/drivers/systemd/unit-driver.js';
+import { UnitObserver } from '../../../../src/host/drivers/systemd/unit-observer.js';
 import { Storage } from '../../../../src/host/storage/storage.js';
 import type { Place, ResourceDefinition } from '../../../../src/ports/resource-driver.js';
 import { FakeDocker } from '../../../fixtures/drivers/fake-docker.js';
@@ -28,15 +29,29 @@ async function start(t: Test) {
   });
   const systemd = new Systemd(bus, 20);
   const parts = new Map<string, readonly string[]>();
+  const containers = new UnitContainers(systemd, docker.client, docker.host.engines, {
+    proveMs: 5,
+    pollMs: 5,
+    answerMs: 500,
+  });
+  const observer = new UnitObserver({
+    systemd,
+    storage: new Storage(),
+    inspector: docker.host.inspector,
+    containers: new UnitContainerObserver(systemd, docker.host, containers),
+    isResource: () => false,
+    controlGroups: docker.root,
+  });
   const units = new UnitDriver(systemd, {
     systemdDirectory: tmpdir(),
     times: { stopAgainMs: 20 },
-    containers: new UnitContainers(systemd, docker.client, new ContainerDisks(new Storage(), docker.run), docker.run),
+    containers,
+    observer,
     guard: { guardsUnits: true, noteParts: (sid, names) => parts.set(sid, names) },
   });
   const addRunning = (line: string) =>
     fake.add('web.service', { properties: { ExecStart: commands({ line }), WorkingDirectory: ['s', '/srv/web'] } });
-  return { fake, docker, units, parts, addRunning };
+  return { fake, docker, units, observer, parts, addRunning };
 }
 
 function unit(name: string, place: Place = 'here'): ResourceDefinition {
@@ -120,16 +135,32 @@ t.test(
   },
 );
 
-t.test('a policy on which a unit relies is kept, and is a finding', async (t) => {
+t.test('Holdfast takes the place of a policy on which a unit relies', async (t) => {
   for (const line of ['docker run -d --name web --restart always a', 'docker compose up -d']) {
     const { docker, units, addRunning } = await start(t);
     addRunning(line).active = 'active';
-    docker.project = { name: 'web', services: { web: { restart: 'always' } } };
     const container = docker.add('web', { policy: 'always', labels: { [composeLabels.directory]: '/srv/web' } });
-    await units.run('monitor', web);
-    t.equal(container.policy, 'always');
-    t.match(await units.check(web), [{ text: /restart policy 'always' may start a container of it at boot/ }]);
+    t.match(await units.run('monitor', web), { outcome: 'running' });
+    t.equal(container.policy, 'no');
+    docker.end('web', 0);
+    t.match(await units.run('monitor', web), { outcome: 'failed', detail: /its container web exited/ });
   }
+});
+
+t.test('a service of a project that exits while it starts is started again', async (t) => {
+  const { docker, units, addRunning } = await start(t);
+  addRunning('docker-compose up -d');
+  for (const name of ['db', 'app']) docker.add(name, { labels: { [composeLabels.directory]: '/srv/web' } });
+  docker.end('app', 1);
+  t.match(await units.run('start', web), { outcome: 'running' });
+  t.same(docker.calls, ['start app']);
+});
+
+t.test("Podman's policy cannot be removed, and is a finding", async (t) => {
+  const { docker, units, addRunning } = await start(t);
+  addRunning('podman run --name web a').active = 'active';
+  docker.add('web', { policy: 'always' });
+  t.match(await units.check(web), [{ effect: 'unsafe', text: /restart policy 'always' may start its container web/ }]);
 });
 
 t.test('a hung Docker does not hold up the monitor of a running unit', async (t) => {
@@ -139,12 +170,59 @@ t.test('a hung Docker does not hold up the monitor of a running unit', async (t)
   t.match(await units.run('monitor', web, 1_000), { outcome: 'running' });
 });
 
-t.test('the volumes of a unit are located, and a unit without containers has no disks', async (t) => {
-  const { units, addRunning } = await start(t);
-  addRunning('podman run -v data:/data a');
-  t.same([...(await units.locateDisks(web)).keys()], ['volume:data/']);
-  t.ok(units.hasDisks(web));
-  addRunning('/usr/sbin/nginx');
-  await units.run('monitor', web);
-  t.notOk(units.hasDisks(web));
+t.test('the engine says what the containers of a unit mount, however it starts them', async (t) => {
+  const mounts = [
+    { type: 'volume', source: 'records', target: '/data', isReadOnly: false },
+    { type: 'volume', source: '', target: '/declared', isReadOnly: false },
+    { type: 'bind', source: '/srv/rules', target: '/rules', isReadOnly: true },
+  ];
+  for (const line of [
+    'docker run --name web a',
+    'docker run a',
+    'docker start -a web',
+    'podman run --name web a',
+    'docker-compose up -d',
+  ]) {
+    const { docker, units, observer, addRunning } = await start(t);
+    addRunning(line).active = 'active';
+    docker.add('web', { mounts, labels: { [composeLabels.directory]: '/srv/web' } });
+    const seen = await observer.observe(web, 'urgent');
+    t.same(seen?.data, ['volume:records/', 'volume:web:/declared/'], line);
+    t.match(
+      seen?.traits.find(({ kind }) => kind === 'source'),
+      { name: '/srv/rules' },
+    );
+    t.same([units.hasDisks(web), seen && units.hasDisks({ ...web, footprint: seen })], [false, true]);
+  }
+});
+
+t.test('the data of a workload that no engine shows is unknown', async (t) => {
+  for (const line of ['docker run --name web a', 'incus start web']) {
+    const { units, observer, addRunning } = await start(t);
+    addRunning(line).active = 'active';
+    const footprint = await observer.observe(web, 'urgent');
+    t.match(footprint?.unknown, /nothing shows what that has started/, line);
+    t.match(footprint && (await units.locateDisks({ ...web, footprint })).get('unobserved'), { kind: 'unknown' });
+  }
+});
+
+t.test('another node needs the same mounts in its unit, or the same container', async (t) => {
+  const mounts = [{ type: 'bind', source: '/srv/data', target: '/data', isReadOnly: false }];
+  const differences = async (line: string, otherLine: string, otherMounts: typeof mounts | null) => {
+    const [owner, standby] = [await start(t), await start(t)];
+    for (const { docker } of [owner, standby]) docker.images.set('nginx', { id: '1' });
+    owner.addRunning(line).active = 'active';
+    owner.docker.add('web', { image: 'nginx', mounts });
+    standby.addRunning(otherLine);
+    if (otherMounts !== null) standby.docker.add('web', { image: 'nginx', mounts: otherMounts, isRunning: false });
+    const footprint = await owner.observer.observe(web, 'urgent');
+    const all = footprint ? await standby.observer.differencesFrom({ ...web, footprint }, 'urgent', false) : null;
+    return all?.map(({ trait }) => `${trait.kind} ${trait.name}`);
+  };
+  const [run, given] = ['docker run --name web -v /srv/data:/data nginx', 'docker start -a web'];
+  t.same(await differences(run, `${run} --verbose`, null), []);
+  t.same(await differences(run, 'docker run --name web nginx', null), ['argument /srv/data']);
+  t.same(await differences(given, given, mounts), []);
+  t.same(await differences(given, given, []), ['container web']);
+  t.same(await differences(given, given, null), ['container web']);
 });
