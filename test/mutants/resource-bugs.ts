@@ -490,4 +490,22 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
     code: "if (resource !== undefined && isMine(lrm, resource)) tellOf(result, 'crash', text);",
     replacement: "if (resource === undefined) tellOf(result, 'crash', text);",
   },
+  'stop-unobserved': {
+    flaw: 'A service is not observed before it is moved.',
+    file: 'src/agent/footprints/operations.ts',
+    code: 'if (!isRequested || ',
+    replacement: 'if (isRequested || !isRequested || ',
+  },
+  'unused-data-forgotten': {
+    flaw: 'The data of a service is forgotten while it does not have it open.',
+    file: 'src/agent/footprints/merge.ts',
+    code: 'joined(before.data, seen.data)',
+    replacement: 'joined([], seen.data)',
+  },
+  'differing-node-trusted': {
+    flaw: 'Other ids and another image are only a warning, although the service has data.',
+    file: 'src/agent/footprints/differences.ts',
+    code: "> 0 ? 'cannot-run' : 'differs';",
+    replacement: "> 0 ? 'differs' : 'differs';",
+  },
 };

@@ -11,11 +11,16 @@ import * as data from './data.js';
 import * as placement from './placement.js';
 import * as resources from './resources.js';
 import { drawEpisode, type Episode } from './scene.js';
+import * as services from './services.js';
 
-export const episodes = { ...agents, ...claims, ...data, ...placement, ...resources } as const satisfies Record<
-  string,
-  Episode
->;
+export const episodes = {
+  ...agents,
+  ...claims,
+  ...data,
+  ...placement,
+  ...resources,
+  ...services,
+} as const satisfies Record<string, Episode>;
 
 /** Keeps these draws independent of all others. */
 const episodeSalt = 227 * 2 ** 32;
