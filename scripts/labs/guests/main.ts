@@ -9,11 +9,12 @@ import { faultNames } from '../storage/faults.js';
 import { type Images, prepareImages } from './images.js';
 import { GuestLab } from './lab.js';
 import { scenarios } from './scenarios.js';
+import { serviceNames } from './services/rows.js';
 
 const names = scenarios.map(({ name }) => name);
 
 const usage = `usage: npm run guests -- [--only NAME[,NAME...]] [--stay] [--nodes N] [--quick] [--faults NAME[,NAME...]]
-                         [--minutes N] [--seed N] [--steps N] [--debian VERSION] [--lang LOCALE]
+                         [--rows NAME[,NAME...]] [--minutes N] [--seed N] [--steps N] [--debian VERSION] [--lang LOCALE]
 
 Starts a cluster of virtualization hosts on this host, with systemd, D-Bus and libvirt in containers of their own,
 and shows what runs on it. Needs root and Debian on x86-64. The first run builds the disks, which takes some minutes.
@@ -22,6 +23,7 @@ and shows what runs on it. Needs root and Debian on x86-64. The first run builds
   --nodes N     the number of nodes, 3 to 5 (3); with --stay from 1
   --quick       short timings for all scenarios: a failover takes 20 s instead of 61
   --faults NAME the faults of 'ceph': ${faultNames.join(', ')}
+  --rows NAME   the rows of 'services': ${serviceNames.join(', ')}
   --minutes N   how long 'false-alarms' lasts (5)
   --seed N      the seed of random scenarios (1)
   --steps N     the number of their steps (100)
@@ -36,6 +38,7 @@ const options = readOptions(
   {
     only: { type: 'string', multiple: true },
     faults: { type: 'string', multiple: true },
+    rows: { type: 'string', multiple: true },
     stay: { type: 'boolean' },
     nodes: text,
     quick: { type: 'boolean' },
@@ -48,6 +51,7 @@ const options = readOptions(
   (values) => ({
     only: chosenNames('--only', values.only ?? [], names),
     faults: chosenNames('--faults', values.faults ?? [], faultNames),
+    rows: chosenNames('--rows', values.rows ?? [], serviceNames),
     stay: values.stay === true,
     quick: values.quick === true,
     debian: values.debian === 'mixed' ? ('mixed' as const) : debianVersion(values.debian),

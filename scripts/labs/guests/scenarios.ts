@@ -33,6 +33,7 @@ import { operations, shutdown } from './operations.js';
 import { randomAdmin } from './random-admin/scenario.js';
 import { removedPrograms } from './removed-programs.js';
 import { restore } from './restore.js';
+import { servicePackagesOf, services } from './services/scenario.js';
 import { stack, stackRestarts } from './stack/scenario.js';
 import { startGuard } from './start-guard.js';
 import { tpm } from './tpm.js';
@@ -45,6 +46,7 @@ export interface ScenarioOptions {
   readonly seed: number;
   readonly steps: number;
   readonly faults: readonly string[];
+  readonly rows: readonly string[];
 }
 
 interface Scenario {
@@ -90,6 +92,20 @@ export const scenarios: readonly Scenario[] = [
   { name: 'containers', debian: 13, packages: containerPackages, run: containers },
   { name: 'compose', debian: 13, packages: containerPackages, run: compose },
   { name: 'other-starts', debian: 13, isQuick: true, packages: containerPackages, run: otherStarts },
+  {
+    name: 'services',
+    debian: 13,
+    isQuick: true,
+    packages: servicePackagesOf(13),
+    run: (lab, step, { rows }) => services(lab, step, rows),
+  },
+  {
+    name: 'services-12',
+    debian: 12,
+    isQuick: true,
+    packages: servicePackagesOf(12),
+    run: (lab, step, { rows }) => services(lab, step, rows),
+  },
   { name: 'tpm', isQuick: true, packages: ['swtpm', 'swtpm-tools'], run: tpm },
   { name: 'start-guard', isQuick: true, run: startGuard },
   { name: 'backups', isQuick: true, packages: backupPackages, run: backups },

@@ -2,9 +2,15 @@
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
+import type { Debian } from '../../images.js';
 import type { GuestLab } from '../lab.js';
 
 export const containerPackages = ['podman', 'crun', 'docker.io', 'docker-cli', 'docker-compose'];
+
+/** Debian 12 has neither Quadlet nor Compose 2. */
+export function enginePackagesOf(debian: Debian): readonly string[] {
+  return debian === 12 ? ['docker.io', 'docker-compose'] : containerPackages;
+}
 
 export const image = 'localhost/web';
 
@@ -42,16 +48,25 @@ export function writeOnAll(lab: GuestLab, file: string, text: string): void {
 
 export async function setUpEngines(lab: GuestLab): Promise<void> {
   for (const [file, text] of Object.entries(settings)) writeOnAll(lab, file, text);
-  const setUp = async (node: number): Promise<void> => {
-    await lab.shell(
-      node,
-      `chmod +x ${runtime}; umount /sys/fs/cgroup/cgroup.controllers || :
-      systemctl daemon-reload; systemctl reset-failed; systemctl restart docker
-      tar -C /srv/guests/container -cf /run/web.tar .`,
-    );
-    const command = `CMD ${JSON.stringify(idleProgram('lab-web'))}`;
-    for (const engine of ['podman', 'docker'])
-      await lab.run(node, engine, 'import', '--change', command, '/run/web.tar', image);
-  };
-  await Promise.all(lab.machines.map(setUp));
+  const restart = `chmod +x ${runtime}; umount /sys/fs/cgroup/cgroup.controllers || :
+    systemctl daemon-reload; systemctl reset-failed; systemctl restart docker`;
+  await Promise.all(lab.machines.map((node) => lab.shell(node, restart)));
+  await lab.shell(1, 'tar -C /srv/guests/container -cf /run/web.tar .');
+  await lab.run(
+    1,
+    'docker',
+    'import',
+    '--change',
+    `CMD ${JSON.stringify(idleProgram('lab-web'))}`,
+    '/run/web.tar',
+    image,
+  );
+  await spreadImage(lab, image);
+}
+
+/** Gives all engines on all nodes the image that Docker has on node1, as a registry would. */
+export async function spreadImage(lab: GuestLab, name: string): Promise<void> {
+  await lab.shell(1, `docker save --output /shared/image.tar ${name}`);
+  const load = 'for engine in docker $(command -v podman); do $engine load --input /shared/image.tar; done';
+  await Promise.all(lab.machines.map((node) => lab.shell(node, load)));
 }

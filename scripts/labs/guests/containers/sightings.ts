@@ -12,11 +12,11 @@ export class Sightings {
   /** The marks that have been on two nodes at once. */
   readonly doubles = new Set<string>();
   readonly #lab: GuestLab;
-  readonly #marks: RegExp;
+  readonly #marks: RegExp | ((text: string) => string[]);
   readonly #timer: NodeJS.Timeout;
 
-  /** @param marks is global, and matches in command lines and mount tables */
-  constructor(lab: GuestLab, marks: RegExp) {
+  /** @param marks finds them in command lines and mount tables. A pattern has to be global */
+  constructor(lab: GuestLab, marks: RegExp | ((text: string) => string[])) {
     this.#lab = lab;
     this.#marks = marks;
     this.#timer = setInterval(() => this.look(), pollMs);
@@ -59,6 +59,7 @@ export class Sightings {
   }
 
   #marksIn(file: string): string[] {
+    if (typeof this.#marks === 'function') return this.#marks(read(file));
     return [...read(file).matchAll(this.#marks)].map(([all, ...groups]) => groups.find(Boolean) ?? all);
   }
 }
