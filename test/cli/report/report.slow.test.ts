@@ -54,10 +54,11 @@ async function echoes(t: Test, { world }: ServedCluster): Promise<string[]> {
   const parts = `grep -o '${planted}-[a-z]*' | tr '\\n' ' '`;
   const found: string[] = [];
   for (const filter of ["tr '\\n' ' '", parts]) {
-    ocf.agent('echo', `env | grep ${planted} | ${filter} >&2; exit 1`);
+    ocf.agent('echo', `env | grep ${planted} | ${filter} >&2; exit 6`);
     for (const sid of ['ocf:db', 'ocf:fs']) {
       const resource = definition('echo', { ...world.state.services[sid]?.parameters });
-      found.push((await driver.run('start', resource, 20_000)).detail ?? '');
+      t.notMatch((await driver.run('start', resource, 20_000)).detail, /\(login\)|hunter2/, 'a start quotes nothing');
+      found.push((await driver.precheck(resource, 20_000))?.problem ?? '');
     }
     fence.agent('fence_ipmilan', `env | cat - "$HERE/input" | grep ${planted} | ${filter} >&2; exit 1`);
     for (const device of Object.values(world.state.fenceDevices ?? {}))

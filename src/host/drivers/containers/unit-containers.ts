@@ -189,7 +189,7 @@ export class UnitContainers {
   }
 }
 
-function isFindable(command: EngineCommand): boolean {
+export function isFindable(command: EngineCommand): boolean {
   return command.kind === 'compose' || command.names.length > 0;
 }
 

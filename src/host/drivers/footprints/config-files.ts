@@ -19,8 +19,8 @@ const script = String.raw`find -L "$@" -maxdepth 5 \( -name .git -o -name node_m
 const mostFiles = 64;
 /** Enough to tell two files apart. */
 const digestLength = 12;
-/** All known files are read together when their digests are this old. That is a little less than a round of observations. */
-const freshMs = 110_000;
+/** All known files are read together when their digests are this old. That is a little less than two rounds of observations. */
+const freshMs = 230_000;
 const unusedMs = 900_000;
 
 export class ConfigFiles {

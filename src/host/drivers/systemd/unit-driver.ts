@@ -28,7 +28,7 @@ import {
 import { type CommandRunner, runChild } from '../../os/process.js';
 import { Storage } from '../../storage/storage.js';
 import type { UnitGuard } from '../../unit-guard.js';
-import type { UnitContainers } from '../containers/unit-containers.js';
+import { isFindable, type UnitContainers } from '../containers/unit-containers.js';
 import { DBusError } from '../dbus/messages.js';
 import { carryOut, forcedOff, nameOf, running, stopped, unable, unclear } from '../outcomes.js';
 import { sinceBootMs, TimeNotes } from '../time-notes.js';
@@ -215,8 +215,9 @@ export class UnitDriver implements ResourceDriver {
     if (!existsSync(this.#systemdDirectory)) return [];
     const state = await this.systemd.stateOf(this.unitOf(definition));
     if (state.load !== 'loaded') return [];
+    const commands = (await this.#options.containers?.read(definition.sid, this.unitOf(definition), state)) ?? [];
     return [
-      ...(await workloadRemarks(this.systemd, state, await this.#ownPartNames(state))),
+      ...(await workloadRemarks(this.systemd, state, await this.#ownPartNames(state), commands.some(isFindable))),
       ...(await this.#timeoutRemarks(definition, state)),
     ];
   }

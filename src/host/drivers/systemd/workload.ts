@@ -123,8 +123,16 @@ function additionOf(unit: string): string {
   return /^[\w.-]+$/.test(unit) ? `unit:${unit}` : `'${sid} unit=${unit}'`;
 }
 
-/** Returns what Holdfast cannot see of a loaded unit with these parts, as sentences with a remedy. */
-export async function workloadRemarks(systemd: Systemd, state: UnitState, parts: readonly string[]): Promise<string[]> {
+/**
+ * Returns what Holdfast cannot see of a loaded unit with these parts, as sentences with a remedy.
+ * @param isSupervised Holdfast finds its containers, and sees them crash
+ */
+export async function workloadRemarks(
+  systemd: Systemd,
+  state: UnitState,
+  parts: readonly string[],
+  isSupervised: boolean,
+): Promise<string[]> {
   const { id } = state;
   const workload = await workloadOf(systemd, state);
   if (workload.place === 'inside') return [];
@@ -134,9 +142,7 @@ export async function workloadRemarks(systemd: Systemd, state: UnitState, parts:
     if ((await commandsOf(systemd, state, 'ExecStopPost')).length === 0)
       return [`${what}, and a failed start may leave that running: stop it with ExecStopPost=, ${recipe}`];
     const hasMain = (await systemd.property(state, 'Service', 'Type')) !== 'oneshot';
-    return hasMain || workload.client.startsWith('docker')
-      ? []
-      : [`${what}, so a crash goes unnoticed without a health probe: ${recipe}`];
+    return hasMain || isSupervised ? [] : [`${what}, so a crash goes unnoticed without a health probe: ${recipe}`];
   }
   if (parts.length > 0 && (await isWrapper(systemd, state)))
     return [

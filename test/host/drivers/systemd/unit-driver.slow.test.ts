@@ -579,7 +579,7 @@ t.test('a workload that Holdfast cannot see is pointed out', async (t) => {
   t.match(await remarksOn({ ...docker, ...cleanup, ...oneshot }), [/a crash goes unnoticed/]);
   t.match(await remarksOn(oneshot), [/has no main process/]);
   t.match(await remarksOn({ ...oneshot, ConsistsOf: ['as', ['pg@15.service']] }), [
-    /wrapper.*add pg@15.service instead/,
+    /wrapper.*add 'unit:pg-15 unit=pg@15.service' instead/,
   ]);
 });
 
